@@ -29,7 +29,7 @@ pub(crate) struct NodeByNode {
     #[arg(short, long)]
     pub(crate) yes: bool,
     #[command(flatten)]
-    skip: Skip,
+    pub(crate) skip: Skip,
     /// Continue even if this preflight check fails (can be repeated)
     #[arg(long, value_name = "CHECK", value_parser = PossibleValuesParser::new(IGNORABLE))]
     pub(crate) ignore: Vec<String>,

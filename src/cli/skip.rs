@@ -1,6 +1,8 @@
 //! The option `--skip-unreachable`.
 
-use quorate::cluster::Cluster;
+use std::collections::BTreeSet;
+
+use quorate::cluster::{Cluster, NodeName};
 use quorate::host::{Fleet, Unreachable, connect_skipping};
 use quorate::message::msg;
 
@@ -37,11 +39,14 @@ impl Skip {
         });
     }
 
+    /// Returns the nodes that the option names.
+    pub(crate) fn nodes(&self, cluster: &Cluster) -> Result<BTreeSet<NodeName>, Failure> {
+        self.skip_unreachable.iter().map(|name| Context::node_of(cluster, name)).collect()
+    }
+
     /// Connects to all nodes. Fails if a node is unreachable that the option does not name.
     pub(crate) async fn fleet(&self, cluster: &Cluster) -> Result<Fleet, Failure> {
-        let nodes =
-            self.skip_unreachable.iter().map(|name| Context::node_of(cluster, name)).collect::<Result<_, _>>()?;
-        connect_skipping(cluster, &nodes).await.map_err(|Unreachable { errors, to_skip }| {
+        connect_skipping(cluster, &self.nodes(cluster)?).await.map_err(|Unreachable { errors, to_skip }| {
             let mut failure = Failure::from(errors);
             if !to_skip.is_empty() {
                 let options =

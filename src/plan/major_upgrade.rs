@@ -1,19 +1,22 @@
-//! Decides the part of each node in a major upgrade, whether the upgrade may start, and where an interrupted one continues.
+//! Decides the part of each node in a major upgrade, and whether the upgrade may start.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::operation::guards;
 use super::{Plan, blocking_findings, lagging_replicas};
-use crate::cluster::{Cluster, Durability, Node, NodeName, member_slot};
+use crate::cluster::{Cluster, Durability, MIRROR_PREFIX, Node, NodeName, member_slot};
 use crate::component::pgbouncer;
 use crate::health::{ClusterState, Finding, Level};
 use crate::message::{Message, msg};
-use crate::protocol::{UpgradeProgress, UpgradeRole, UpgradeStage, UpgradeState};
+use crate::protocol::{UpgradeProgress, UpgradeRole, UpgradeState};
 
 /// The checks that only a major upgrade has, and that `--ignore` accepts.
 pub const UPGRADE_CHECKS: [&str; 3] = ["upgrade.backup", "upgrade.slots", "upgrade.collation"];
 
-/// `pg_upgrade` keeps the logical slots of this version and of later ones.
+/// The id of an obstacle that would make the upgrade fail, and that `--ignore` therefore does not accept.
+pub const UPGRADE_OBSTACLE: &str = "upgrade.check";
+
+/// `pg_upgrade` keeps the logical slots and the subscriptions of this version and of later ones.
 const KEEPS_LOGICAL_SLOTS: u16 = 17;
 
 /// The state of each database node.
@@ -32,56 +35,6 @@ pub struct MajorUpgrade {
     pub standbys: BTreeSet<NodeName>,
     /// The standby that keeps the old version, if the cluster can spare one.
     pub fallback: Option<NodeName>,
-}
-
-/// Where an upgrade continues.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum UpgradePhase {
-    /// The old version serves clients.
-    NotStarted,
-    /// It was interrupted before the old version had stopped everywhere and `pg_upgrade` had succeeded, so it is rolled back.
-    Interrupted,
-    /// It was interrupted later, and continues with the new version.
-    Switching,
-    /// The new version serves clients, and the user has yet to finish or undo the upgrade.
-    Completed,
-    /// `--undo` was interrupted.
-    Undoing,
-    /// `--finish` was interrupted.
-    Finishing,
-}
-
-impl UpgradePhase {
-    /// Decides by the nodes' records. `is_upgrading` says whether `pg_upgrade` is still running on the leader.
-    pub fn of(states: &UpgradeStates, is_upgrading: bool) -> Self {
-        let records: Vec<&UpgradeProgress> = states.values().filter_map(|state| state.progress.as_ref()).collect();
-        let any_is = |stage| records.iter().any(|record| record.stage == stage);
-        let mut upgraded = records.iter().filter(|record| record.role != UpgradeRole::Fallback);
-        let is_ready = |record: &&UpgradeProgress| match record.role {
-            UpgradeRole::Leader if !is_upgrading => record.stage >= UpgradeStage::Upgraded,
-            _ => record.stage >= UpgradeStage::Stopped,
-        };
-        if any_is(UpgradeStage::Undoing) {
-            Self::Undoing
-        } else if any_is(UpgradeStage::Finishing) {
-            Self::Finishing
-        } else if records.iter().all(|record| record.stage == UpgradeStage::Prepared) {
-            Self::NotStarted
-        } else if any_is(UpgradeStage::Reverting) {
-            Self::Interrupted
-        } else if any_is(UpgradeStage::Completed) && upgraded.all(|record| record.stage == UpgradeStage::Completed) {
-            Self::Completed
-        } else if has_started(states) || (MajorUpgrade::recorded(states).is_some() && records.iter().all(is_ready)) {
-            Self::Switching
-        } else {
-            Self::Interrupted
-        }
-    }
-}
-
-/// Returns whether the new version has opened the files of any node.
-pub fn has_started(states: &UpgradeStates) -> bool {
-    states.values().filter_map(|state| state.progress.as_ref()).any(|record| record.has_started)
 }
 
 /// Returns the number of synchronous standbys that the inventory's durability requires.
@@ -106,14 +59,16 @@ impl MajorUpgrade {
         Self { from, to, leader: leader.clone(), standbys: standbys.collect(), fallback }
     }
 
-    /// Returns the upgrade that the nodes have recorded, if the leader still has its record.
+    /// Returns the upgrade that the nodes have recorded, if the leader still has its record. After the first start of the new
+    /// version, a standby takes the part of a leader that is left out.
     pub fn recorded(states: &UpgradeStates) -> Option<Self> {
         let with_role = |role| {
             let records = states.iter().filter_map(|(name, state)| Some((name.clone(), state.progress.as_ref()?)));
             records.filter(move |(_, record)| record.role == role)
         };
-        let (leader, &UpgradeProgress { from, to, .. }) = with_role(UpgradeRole::Leader).next()?;
-        let standbys = with_role(UpgradeRole::Standby).map(|(name, _)| name).collect();
+        let substitute = || with_role(UpgradeRole::Standby).find(|(_, record)| record.has_started);
+        let (leader, &UpgradeProgress { from, to, .. }) = with_role(UpgradeRole::Leader).next().or_else(substitute)?;
+        let standbys = with_role(UpgradeRole::Standby).map(|(name, _)| name).filter(|name| *name != leader).collect();
         Some(Self {
             from,
             to,
@@ -121,6 +76,11 @@ impl MajorUpgrade {
             standbys,
             fallback: with_role(UpgradeRole::Fallback).next().map(|(name, _)| name),
         })
+    }
+
+    /// Returns whether `pg_upgrade` keeps the logical slots and the subscriptions.
+    pub const fn keeps_consumers(&self) -> bool {
+        self.from >= KEEPS_LOGICAL_SLOTS
     }
 
     /// Returns the part of a node.
@@ -178,31 +138,55 @@ impl MajorUpgrade {
                 .push(Finding::down("change.transaction", &self.leader, text).remedy(pgbouncer::wait_or_terminate()));
         }
         refusals.extend(backup_refusal(cluster, health));
-        refusals.extend(self.consumer_refusal(cluster, leader));
+        refusals.extend(self.consumer_refusals(cluster, leader));
+        refusals.extend(leader.prepared.iter().map(|(database, name)| {
+            let text = msg!("pg_upgrade cannot keep the prepared transaction {name} in database {database}");
+            Finding::down(UPGRADE_OBSTACLE, &self.leader, text)
+                .remedy(msg!("In that database, run `COMMIT PREPARED {name}` or `ROLLBACK PREPARED {name}`."))
+        }));
         refusals
     }
 
-    fn consumer_refusal(&self, cluster: &Cluster, leader: &UpgradeState) -> Option<Finding> {
+    fn consumer_refusals(&self, cluster: &Cluster, leader: &UpgradeState) -> Vec<Finding> {
         let members: Vec<String> = cluster.nodes.iter().map(|node| member_slot(&node.name)).collect();
-        let slots = leader.slots.iter().filter(|slot| !members.contains(&slot.name));
-        let (kept, lost): (Vec<_>, Vec<_>) =
-            slots.partition(|slot| slot.is_logical && self.from >= KEEPS_LOGICAL_SLOTS);
+        // The leader advances each mirror to the position of its slot.
+        let is_mirror =
+            |name: &str| leader.slots.iter().any(|slot| name.strip_prefix(MIRROR_PREFIX) == Some(&slot.name));
+        let slots = leader.slots.iter().filter(|slot| !members.contains(&slot.name) && !is_mirror(&slot.name));
+        let (kept, lost): (Vec<_>, Vec<_>) = slots.partition(|slot| slot.is_logical && self.keeps_consumers());
         let join =
             |names: Vec<&String>| (!names.is_empty()).then(|| Message::list(names.into_iter().map(Message::verbatim)));
         let lost = join(lost.iter().map(|slot| &slot.name).collect());
         let idle = join(kept.iter().filter(|slot| !slot.is_active).map(|slot| &slot.name).collect());
-        let subscriptions = join(leader.subscriptions.iter().filter(|_| self.from < KEEPS_LOGICAL_SLOTS).collect());
+        let subscriptions = join(leader.subscriptions.iter().filter(|_| !self.keeps_consumers()).collect());
         let texts = [
-            lost.map(|names| msg!("these replication slots lose their position: {names}")),
-            idle.map(|names| msg!("pg_upgrade fails unless the clients of these slots have read all changes: {names}")),
-            subscriptions.map(|names| msg!("these subscriptions are disabled, and lose their position: {names}")),
+            lost.as_ref().map(|names| msg!("these replication slots lose their position: {names}")),
+            subscriptions
+                .as_ref()
+                .map(|names| msg!("these subscriptions are disabled, and lose their position: {names}")),
         ];
-        texts.iter().any(Option::is_some).then(|| {
-            Finding::down("upgrade.slots", &self.leader, Message::clauses(texts.into_iter().flatten())).remedy(msg!(
-                "Drop them, or add `--ignore upgrade.slots` and set up their clients again after the upgrade."
+        let refusal = texts.iter().any(Option::is_some).then(|| {
+            let hint =
+                msg!("Drop them, or add `--ignore upgrade.slots` and set up their clients again after the upgrade.");
+            let hints = [hint].into_iter().chain(subscriptions.map(|_| subscribe_again()));
+            Finding::down("upgrade.slots", &self.leader, Message::clauses(texts.into_iter().flatten()))
+                .remedy(Message::sentences(hints))
+        });
+        let obstacle = idle.map(|names| {
+            let text = msg!("pg_upgrade fails unless the clients of these slots have read all changes: {names}");
+            Finding::down(UPGRADE_OBSTACLE, &self.leader, text).remedy(msg!(
+                "Start their clients, or drop the slots. Remove a permanent slot from `postgresql.slots` first."
             ))
-        })
+        });
+        refusal.into_iter().chain(obstacle).collect()
     }
+}
+
+/// Returns the steps for a subscription that has lost its position.
+pub fn subscribe_again() -> Message {
+    msg!(
+        "Enabling such a subscription would skip changes. Drop it and its slot on the publisher, empty its tables, and create it again."
+    )
 }
 
 /// Returns the reasons not to prepare an upgrade. `plan` is that of the inventory with the old version.

@@ -46,6 +46,7 @@ pub mod site;
 mod situation;
 mod step;
 mod upgrade;
+mod upgrade_phase;
 mod values;
 mod versions;
 mod voters;
@@ -67,8 +68,8 @@ pub use explanation::Explanation;
 pub use forecast::{Forecast, Forecasts, PackageUpgrade, PackageVersions, Transaction};
 pub use host::{HostView, Hosts, applied, left_out};
 pub use major_upgrade::{
-    MajorUpgrade, UPGRADE_CHECKS, UpgradePhase, UpgradeStates, collation_refusal, has_started, synchronous_standbys,
-    unfit_for_upgrade,
+    MajorUpgrade, UPGRADE_CHECKS, UPGRADE_OBSTACLE, UpgradeStates, collation_refusal, subscribe_again,
+    synchronous_standbys, unfit_for_upgrade,
 };
 pub use missing::{NodePlan, unclear};
 pub use operation::{
@@ -94,6 +95,9 @@ pub use sensitive::sensitive;
 pub use settings::{SettingChange, SettingsChange};
 pub use situation::PlanInputs;
 pub use upgrade::{Offer, Upgrade};
+pub use upgrade_phase::{
+    OutdatedNode, UpgradePhase, can_reverse_undo, has_started, may_have_started_unseen, outdated_nodes,
+};
 pub use values::{HBA_FILE, HBA_KEY, ItemChange, ValueChange, item_changes, key_value};
 pub use versions::{bad_versions_planned, bad_versions_running};
 

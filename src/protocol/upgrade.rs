@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Password;
+use super::{Notice, Password};
 
 /// The part that a database node has in an upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,8 +80,12 @@ pub struct UpgradeSetup {
 pub enum UpgradeStep {
     /// Returns an [`UpgradeState`].
     Status,
-    /// Tests the new version, and stores the setup and the `files` that depend on the version. Returns the ICU locales that change.
-    Prepare { setup: Box<UpgradeSetup>, files: BTreeMap<String, Password> },
+    /// Tests the new version, and stores the setup and the `files` that depend on the version. Returns a [`Prepared`].
+    Prepare { setup: Box<UpgradeSetup>, files: BTreeMap<String, Password>, runs_check: bool },
+    /// On the leader, writes a commit, completes the WAL segment, and returns its end.
+    WriteWal,
+    /// Waits until the leader has archived, or a standby has replayed, the WAL up to `position`. Returns a [`Notice`] for each obstacle.
+    AwaitWal { position: String },
     /// Removes a preparation that no other step has followed.
     Discard,
     /// Upgrades a copy of a standby, runs `query` in its `database`, and returns a [`Rehearsed`].
@@ -102,7 +106,10 @@ pub enum UpgradeStep {
     StartPatroni,
     /// Starts PostgreSQL, and ends maintenance mode. Returns whether the leader has its synchronous standbys.
     Lead { is_new: bool },
-    /// On a primary, upgrades the stanza and starts a full backup. Like the next two steps, it returns `None` on other nodes.
+    /// On a primary, takes the slot from each subscription that has lost its tables, and returns their names. Like the next three
+    /// steps, it returns `None` on other nodes.
+    DetachSubscriptions,
+    /// On a primary, upgrades the stanza and starts a full backup.
     AdoptBackups,
     /// On a primary, updates all extensions. Returns a [`FailedUpdate`] for each that fails.
     UpdateExtensions,
@@ -112,6 +119,8 @@ pub enum UpgradeStep {
     Complete,
     /// Returns to the directories and files of the old version, unless the new one has started.
     Revert,
+    /// Starts the old version on the fallback node as a private standby, and stops it again.
+    TestFallback,
     /// Records `stage`.
     Mark { stage: UpgradeStage },
     /// Holds and stops Patroni, and stops PostgreSQL immediately.
@@ -125,6 +134,7 @@ pub enum UpgradeStep {
 /// The server of a node, and its record of an upgrade.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about a node")]
 pub struct UpgradeState {
     /// The version of the data directory in Patroni's configuration, if it has data.
     pub major: Option<u16>,
@@ -132,12 +142,22 @@ pub struct UpgradeState {
     pub is_running: bool,
     /// Whether that server is a primary.
     pub is_primary: bool,
+    /// Whether the data is that of a standby, which has never accepted a write.
+    pub is_standby: bool,
+    /// The data directory.
+    pub data_dir: String,
+    /// Its entries that are not PostgreSQL's own.
+    pub user_files: Vec<String>,
+    /// During an undo, the stopped server with the highest rank has the most current data.
+    pub rank: [u64; 3],
     /// Whether Patroni is kept from starting.
     pub is_held: bool,
     /// The replication slots of a primary before the upgrade.
     pub slots: Vec<SlotUse>,
-    /// Its enabled subscriptions.
+    /// Its subscriptions, each as `DATABASE.NAME`.
     pub subscriptions: Vec<String>,
+    /// Its prepared transactions: the database, and the identifier as an SQL literal.
+    pub prepared: Vec<(String, String)>,
     /// The record, if the node has one.
     pub progress: Option<UpgradeProgress>,
 }
@@ -168,6 +188,18 @@ pub struct UpgradeProgress {
     pub stopped_at: Option<String>,
     /// Whether the new version has opened the node's files.
     pub has_started: bool,
+    /// The subscriptions of the old version.
+    #[serde(default)]
+    pub subscriptions: Vec<String>,
+}
+
+/// The result of the checks on a node.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct Prepared {
+    /// The reasons why the upgrade would fail.
+    pub obstacles: Vec<Notice>,
+    /// The ICU locales whose version changes.
+    pub locales: Vec<String>,
 }
 
 /// The result of a rehearsal.

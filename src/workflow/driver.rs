@@ -236,7 +236,7 @@ impl<'a, F> Driver<'a, F> {
 
     /// Deletes the record after the last section. If the command must not be repeated, an error would only invite the user to repeat it.
     async fn finish<W: Workflow>(&self, fleet: &Fleet, is_last: bool) -> Result<(), ApplyError> {
-        let deleted = if is_last { record::end(fleet, self.state).await } else { Ok(()) };
+        let deleted = if is_last { record::end::<W>(fleet, self.state).await } else { Ok(()) };
         if !W::IS_REPEATABLE && self.state.has_passed_point_of_no_return.get() { Ok(()) } else { deleted }
     }
 }

@@ -46,6 +46,9 @@ pub trait Workflow: Sized {
     /// Whether the same command continues the workflow after its point of no return. If not, it would start a new one.
     const IS_REPEATABLE: bool = true;
 
+    /// Whether a host that was left out keeps the record, so that the workflow is unfinished again when that host is back.
+    const STAYS_ON_SKIPPED_HOSTS: bool = false;
+
     /// Returns its row in the admission table.
     fn command(&self) -> Command;
 

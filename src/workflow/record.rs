@@ -39,7 +39,7 @@ pub(super) async fn begin_stage<W: Workflow>(
     let is_final = !W::IS_REPEATABLE && state.has_passed_point_of_no_return.get();
     match (kind, workflow.recording()) {
         // If this fails, the driver tries again at the end.
-        (StageKind::Closing, _) => drop(end(fleet, state).await),
+        (StageKind::Closing, _) => drop(end::<W>(fleet, state).await),
         (StageKind::Check, _) | (_, None) => {}
         _ if is_final || state.keeps_other_record.get() => {}
         (_, Some(Recording { resume, cancel, valid_seconds, data })) => {
@@ -64,11 +64,11 @@ pub(super) async fn begin_stage<W: Workflow>(
 }
 
 /// Ends the record, if this run has written it or ends its workflow. An unreachable host keeps its copy, so a canceled record outranks that.
-pub(super) async fn end(fleet: &Fleet, state: &RunState) -> Result<(), ApplyError> {
+pub(super) async fn end<W: Workflow>(fleet: &Fleet, state: &RunState) -> Result<(), ApplyError> {
     if !state.owns_record.get() {
         return Ok(());
     }
-    if fleet.left_out().is_empty() {
+    if fleet.left_out().is_empty() || W::STAYS_ON_SKIPPED_HOSTS {
         delete(fleet).await?;
     } else {
         let (version, sequence) = (WorkflowRecord::VERSION, state.sequence.get().saturating_add(1));

@@ -34,6 +34,11 @@ pub(crate) struct UpgradeNode {
 }
 
 impl Upgrades {
+    /// Returns whether the last primary has the new version.
+    pub(crate) fn has_new_primary(&self) -> bool {
+        self.primary.as_ref().is_some_and(|name| self.nodes[name].is_new)
+    }
+
     fn advance(&mut self, name: &NodeName, from: UpgradeStage, to: UpgradeStage) {
         let record = &mut self.nodes.entry(name.clone()).or_default().record;
         *record = record.map(|(role, stage)| (role, if stage == from { to } else { stage }));
@@ -83,12 +88,12 @@ impl World {
                 let progress = record.map(|(role, stage)| json!({"role": role, "from": from, "to": to, "stage": stage, "has_started": node.has_started}));
                 return Some(json!({
                     "major": VERSIONS[usize::from(node.is_new)], "is_running": !node.is_stopped, "is_primary": is_primary,
-                    "is_held": node.is_held, "progress": progress,
+                    "is_held": node.is_held, "is_standby": !is_leader, "rank": [1, u8::from(is_leader), 0], "progress": progress,
                 }));
             }
             (UpgradeStep::Prepare { setup, .. }, None | Some((_, UpgradeStage::Prepared))) => {
                 node.record = Some((setup.role, UpgradeStage::Prepared));
-                return Some(json!([]));
+                return Some(json!({"obstacles": [], "locales": []}));
             }
             (_, None) => return Some(Value::Null),
             (_, Some(record)) => record,
@@ -96,9 +101,15 @@ impl World {
         let (mut result, mut has_record) = (Value::Null, true);
         match *step {
             UpgradeStep::Discard => has_record = stage != UpgradeStage::Prepared || node.is_held,
+            UpgradeStep::WriteWal => result = json!("0/800"),
+            UpgradeStep::AwaitWal { .. } => result = json!([]),
             UpgradeStep::Hold => (stage, node.is_held) = (UpgradeStage::Stopping, true),
             UpgradeStep::StopLeader | UpgradeStep::StopStandby { .. } => {
                 assert!(self.dcs["pause"] == true && node.is_held, "{step:?} could cause a failover");
+                assert!(
+                    self.machines.values().all(|machine| machine.pause.is_none()),
+                    "a timer could end maintenance mode"
+                );
                 (stage, node.is_stopped) = (UpgradeStage::Stopped, true);
                 result = json!((*step == UpgradeStep::StopLeader).then_some("0/1000"));
             }
@@ -116,7 +127,11 @@ impl World {
             UpgradeStep::AdoptBackups | UpgradeStep::UpdateExtensions | UpgradeStep::Analyze if is_primary => {
                 result = json!([]);
             }
-            UpgradeStep::Link | UpgradeStep::AdoptBackups | UpgradeStep::UpdateExtensions | UpgradeStep::Analyze => {}
+            UpgradeStep::TestFallback
+            | UpgradeStep::Link
+            | UpgradeStep::AdoptBackups
+            | UpgradeStep::UpdateExtensions
+            | UpgradeStep::Analyze => {}
             UpgradeStep::Complete => stage = UpgradeStage::Completed,
             UpgradeStep::Revert if !node.has_started => (stage, node.is_new) = (UpgradeStage::Reverting, false),
             UpgradeStep::Mark { stage: marked } => stage = marked,

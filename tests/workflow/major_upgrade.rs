@@ -67,18 +67,28 @@ fn an_interrupted_upgrade_can_be_repeated_or_undone(sweep: Sweep) {
 }
 sweep!(an_interrupted_upgrade_can_be_repeated_or_undone);
 
-fn an_interrupted_undo_can_be_repeated(sweep: Sweep) {
+fn an_interrupted_undo_can_be_repeated_or_reversed(sweep: Sweep) {
     let (bench, hosts) = &upgraded();
     let undo = Scenario { bench, hosts, command: &UndoUpgrade::default };
     undo.interrupt_everywhere(sweep, |world, case| {
         if !is_serving(world) {
             assert_eq!(next_command(world).as_deref(), Some("upgrade --major --undo"), "{case}");
         }
+        // The upgrade returns to the new version unless the fallback node has been promoted.
+        let (reversed, has_new_primary) = (world.copy(), world.with(|world| world.upgrades.has_new_primary()));
+        if has_new_primary {
+            assert_eq!(Scenario { bench, hosts, command: &|| Upgrade::new(None) }.run(&reversed), Ok(()), "{case}");
+            assert_eq!(Scenario { bench, hosts, command: &FinishUpgrade::default }.run(&reversed), Ok(()), "{case}");
+            assert_plain(&reversed, true, case);
+        } else if world.with(|world| world.upgrades.nodes.values().any(|node| node.record.is_some())) {
+            let refused = Scenario { bench, hosts, command: &|| Upgrade::new(None) }.run(&reversed).unwrap_err();
+            assert!(refused.0 == 5 && refused.1.contains("--undo"), "{case}: {refused:?}");
+        }
         assert_eq!(undo.run(world), Ok(()), "{case}");
         assert_plain(world, false, case);
     });
 }
-sweep!(an_interrupted_undo_can_be_repeated);
+sweep!(an_interrupted_undo_can_be_repeated_or_reversed);
 
 fn an_interrupted_finish_can_be_repeated(sweep: Sweep) {
     let (bench, hosts) = &upgraded();

@@ -164,9 +164,18 @@ pub(crate) async fn resume_on_request(run: &Run<'_>) -> Result<(), ApplyError> {
 /// Enables maintenance mode until an operator ends it. It removes the markers of earlier runs, with which the next
 /// `apply` would end it.
 pub(crate) async fn pause_on_request(run: &Run<'_>) -> Result<(), ApplyError> {
+    pause_without_timer(run, Silent::Passes).await
+}
+
+/// Enables maintenance mode before all members are stopped. A timer that ended it early would let a standby be promoted.
+pub(crate) async fn pause_all_members(run: &Run<'_>) -> Result<(), ApplyError> {
+    pause_without_timer(run, Silent::Waits).await
+}
+
+async fn pause_without_timer(run: &Run<'_>, silent: Silent) -> Result<(), ApplyError> {
     unmark_pause(run).await?;
     set_pause(run, &health::current_leader(run).await?).await?;
-    wait_for_pause_state(run, msg!("all members to enter maintenance mode"), true, Silent::Passes).await
+    wait_for_pause_state(run, msg!("all members to enter maintenance mode"), true, silent).await
 }
 
 async fn unmark_pause(run: &Run<'_>) -> Result<(), ApplyError> {

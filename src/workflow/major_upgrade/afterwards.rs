@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use serde::de::DeserializeOwned;
 
 use super::{Remark, Upgrade, steps};
 use crate::apply::ApplyError;
@@ -22,16 +23,38 @@ fn upgraded<'a>(upgrade: &Upgrade, session: &Session<'a>) -> Result<Vec<&'a Host
     Ok(steps::databases(session.fleet).filter(|host| Some(&host.name) != fallback).collect())
 }
 
-/// Performs a step that only a primary performs, and returns the updates that failed.
-pub(super) async fn on_primary(
+/// Performs a step that only a primary performs, and returns its result.
+pub(super) async fn on_primary<T: DeserializeOwned>(
     session: &Session<'_>,
     hosts: Vec<&Host>,
     title: Message,
     step: &UpgradeStep,
-) -> Result<Vec<FailedUpdate>, ApplyError> {
+) -> Result<Vec<T>, ApplyError> {
     let results = join_all(hosts.into_iter().map(|host| steps::query(session.events, host, title.clone(), step))).await;
-    let results: Vec<Option<Vec<FailedUpdate>>> = results.into_iter().collect::<Result<_, _>>()?;
+    let results: Vec<Option<Vec<T>>> = results.into_iter().collect::<Result<_, _>>()?;
     results.into_iter().flatten().next().ok_or_else(|| ApplyError::Moved(plan::no_leader().text))
+}
+
+/// Keeps the subscriptions that have lost their position from being enabled.
+pub(super) struct DetachSubscriptions;
+
+impl Stage<Upgrade> for DetachSubscriptions {
+    const NAME: &'static str = "detach-subscriptions";
+
+    async fn is_complete(&self, upgrade: &Upgrade, _: &Session<'_>) -> Result<bool, ApplyError> {
+        Ok(upgrade.phase == UpgradePhase::Completed || upgrade.roles()?.keeps_consumers())
+    }
+
+    async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
+        let (hosts, title) = (upgraded(upgrade, session)?, msg!("checking the subscriptions"));
+        let names: Vec<String> = on_primary(session, hosts, title, &UpgradeStep::DetachSubscriptions).await?;
+        if !names.is_empty() {
+            let text =
+                msg!("these subscriptions are disabled, and lose their position: {names}", names = names.join(", "));
+            upgrade.reports.push(Remark::Warning(Message::lines([text, plan::subscribe_again()])));
+        }
+        Ok(())
+    }
 }
 
 pub(super) const ADOPTING: Phrase = phrase!("upgrading the backup repository, and starting a full backup");
@@ -48,7 +71,7 @@ impl Stage<Upgrade> for AdoptBackups {
 
     async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
         let title = ADOPTING.to_message();
-        on_primary(session, upgraded(upgrade, session)?, title, &UpgradeStep::AdoptBackups).await.map(drop)
+        on_primary::<()>(session, upgraded(upgrade, session)?, title, &UpgradeStep::AdoptBackups).await.map(drop)
     }
 }
 
@@ -113,7 +136,7 @@ impl Stage<Upgrade> for Analyze {
 
     /// A failure does not stop the upgrade: it can come from one index expression, and it would recur in every run.
     async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
-        match on_primary(
+        match on_primary::<()>(
             session,
             upgraded(upgrade, session)?,
             msg!("collecting the planner statistics"),

@@ -1,18 +1,21 @@
 //! `quorate upgrade --major --finish`: gives up the old version, and records the new one as a generation.
 
+use std::collections::BTreeSet;
+
+use super::skipped::{self, Skipped};
 use super::steps::{self, databases, perform};
 use super::{Remark, UNDO, UPGRADE, survey, switch};
 use crate::apply::run::Run;
 use crate::apply::wait::health;
 use crate::apply::{ApplyError, record};
 use crate::cluster::NodeName;
-use crate::health::WorkflowKind;
+use crate::health::{ClusterState, Finding, WorkflowKind};
 use crate::message::msg;
 use crate::plan::admission::Command;
-use crate::plan::{self, UpgradePhase};
-use crate::protocol::{UpgradeRole, UpgradeStage, UpgradeStep};
+use crate::plan::{self, OutdatedNode, UpgradePhase};
+use crate::protocol::{UpgradeStage, UpgradeStep};
 use crate::workflow::stage::stages;
-use crate::workflow::{Hosts, Section, Session, Stage, StageKind, Workflow};
+use crate::workflow::{Section, Session, Stage, StageKind, Workflow};
 
 /// A replica may need this many seconds for its copy. The wait fails earlier if the copy makes no progress.
 pub(super) const COPY_SECONDS: u64 = 24 * 3600;
@@ -22,9 +25,17 @@ pub(super) const COPY_SECONDS: u64 = 24 * 3600;
 pub struct FinishUpgrade {
     /// Whether an upgrade was waiting to be finished.
     pub was_unfinished: bool,
-    /// The node that still has the old version.
-    fallback: Option<NodeName>,
+    /// The nodes whose data is deleted: the fallback node, or those that an earlier command has left out.
+    outdated: Vec<OutdatedNode>,
+    skipped: Skipped,
     reports: Vec<Remark>,
+}
+
+impl FinishUpgrade {
+    /// Creates the workflow. It continues without the `skipped` nodes if they are unreachable.
+    pub fn new(skipped: BTreeSet<NodeName>) -> Self {
+        Self { skipped: Skipped(skipped), ..Self::default() }
+    }
 }
 
 impl Workflow for FinishUpgrade {
@@ -32,19 +43,19 @@ impl Workflow for FinishUpgrade {
     type Report = Remark;
 
     const KIND: WorkflowKind = WorkflowKind::Upgrade;
+    const STAYS_ON_SKIPPED_HOSTS: bool = true;
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
         let finish = Section::Locked {
-            hosts: Hosts::All,
+            hosts: self.skipped.hosts(),
             action: "cluster/postgresql/finish-upgrade",
             question: |finish: &Self| {
-                let node = finish.fallback.as_ref()?;
-                Some(msg!("To delete the data of the old version on {node} permanently, type the cluster name:"))
+                (!finish.outdated.is_empty()).then(|| msg!("To continue, type the cluster name:"))
             },
             stages: stages![CheckUpgrade, RebuildFallback, RecordGeneration],
         };
-        vec![Section::Unlocked(Hosts::All, stages![CheckUpgrade]), finish]
+        vec![Section::Unlocked(self.skipped.hosts(), stages![CheckUpgrade]), finish]
     }
 
     fn command(&self) -> Command {
@@ -64,23 +75,46 @@ impl Stage<FinishUpgrade> for CheckUpgrade {
     const KIND: StageKind = StageKind::Check;
 
     async fn run(&self, finish: &mut FinishUpgrade, session: &Session<'_>) -> Result<(), ApplyError> {
+        finish.reports.extend(finish.skipped.check(session)?);
         let (states, phase) = steps::read_phase(session.fleet).await?;
         let is_prepared = phase == UpgradePhase::NotStarted && states.values().any(|state| state.progress.is_some());
         match phase {
             UpgradePhase::Undoing => return Err(steps::continue_with(UNDO)),
             _ if is_prepared => return Err(steps::continue_with(UPGRADE)),
             UpgradePhase::Interrupted | UpgradePhase::Switching => return Err(steps::continue_with(UPGRADE)),
-            UpgradePhase::NotStarted | UpgradePhase::Completed | UpgradePhase::Finishing => {}
+            UpgradePhase::NotStarted | UpgradePhase::Completed | UpgradePhase::Finishing | UpgradePhase::LeftOver => {}
         }
         finish.was_unfinished = phase != UpgradePhase::NotStarted || session.earlier.is_some();
-        let fallback = states.iter().find_map(|(name, state)| {
-            Some((name, state.progress.as_ref().filter(|record| record.role == UpgradeRole::Fallback)?.to))
-        });
-        finish.fallback = fallback.map(|(name, _)| name.clone());
-        if fallback.is_some_and(|(_, to)| !states.values().any(|state| state.is_primary && state.major == Some(to))) {
-            return Err(steps::refuse(plan::no_leader()));
+        let outdated = plan::outdated_nodes(&states).ok_or_else(|| steps::refuse(plan::no_leader()))?;
+        if session.fleet.is_locked() {
+            if outdated.iter().any(|node| finish.outdated.iter().all(|confirmed| confirmed.name != node.name)) {
+                return Err(ApplyError::changed_since_planning());
+            }
+        } else {
+            if phase == UpgradePhase::Completed && !outdated.is_empty() && session.cluster.backup.is_some() {
+                finish.require_second_copy(session, &survey::observed(session).await?.cluster_state)?;
+            }
+            finish.reports.extend(outdated.iter().map(skipped::deletion));
         }
+        finish.outdated = outdated;
         Ok(())
+    }
+}
+
+impl FinishUpgrade {
+    /// Refuses to delete the fallback node's data while the leader has the only copy of the new version.
+    fn require_second_copy(&mut self, session: &Session<'_>, state: &ClusterState) -> Result<(), ApplyError> {
+        let leader = state.leader.as_ref().and_then(|leader| state.databases.get(leader));
+        if leader.is_some_and(|leader| leader.archive.notes.contains_key("full")) {
+            return Ok(());
+        }
+        if !state.streaming.is_empty() {
+            self.reports.push(Remark::Warning(msg!("the new version has no complete backup yet")));
+            return Ok(());
+        }
+        let text = msg!("the new version has neither a complete backup nor a streaming standby");
+        let hint = msg!("Run `quorate backup now`, or add `--ignore upgrade.backup`.");
+        steps::permit(session, vec![Finding::down("upgrade.backup", "cluster", text).remedy(hint)])
     }
 }
 
@@ -93,9 +127,7 @@ impl Stage<FinishUpgrade> for RebuildFallback {
         let Session { fleet, events, .. } = *session;
         let mark = UpgradeStep::Mark { stage: UpgradeStage::Finishing };
         perform(events, databases(fleet), msg!("saving the progress of the operation"), &mark).await?;
-        let fallback = finish.fallback.as_ref().and_then(|node| fleet.host(node));
-        perform(events, fallback, msg!("deleting the data of the old version"), &UpgradeStep::Rebuild { is_new: true })
-            .await
+        skipped::rebuild(session, &finish.outdated).await
     }
 }
 

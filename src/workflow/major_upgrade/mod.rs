@@ -6,11 +6,14 @@ mod afterwards;
 mod finish;
 mod prepare;
 mod rehearse;
+mod reversal;
+mod skipped;
 mod steps;
 mod survey;
 mod switch;
 mod undo;
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -18,17 +21,22 @@ pub use finish::FinishUpgrade;
 pub use rehearse::{Prediction, RehearsalRequest};
 pub use undo::UndoUpgrade;
 
-use self::afterwards::{AdoptBackups, Analyze, AwaitFinish, AwaitStandbys, RemoveOldFiles, UpdateExtensions};
+use self::afterwards::{
+    AdoptBackups, Analyze, AwaitFinish, AwaitStandbys, DetachSubscriptions, RemoveOldFiles, UpdateExtensions,
+};
 use self::prepare::{DiscardPreparation, InstallPackages, PrepareNodes};
 use self::rehearse::UpgradeCopy;
+use self::reversal::ReverseUndo;
+use self::skipped::Skipped;
 use self::survey::Survey;
 use self::switch::{HoldCluster, PausePools, RequirePgUpgrade, StartNewVersion, UpgradeLeader, UpgradeStandbys};
 use super::session::out_of_order;
 use super::stage::{DeferSignals, stages};
 use super::{Hosts, Recording, Remark, Section, Session, Workflow, task};
 use crate::apply::ApplyError;
-use crate::health::WorkflowKind;
-use crate::message::msg;
+use crate::cluster::NodeName;
+use crate::health::{Finding, WorkflowKind};
+use crate::message::{Message, msg};
 use crate::observe::Observation;
 use crate::plan::admission::Command;
 use crate::plan::{MajorUpgrade, UpgradePhase, UpgradeStates};
@@ -45,10 +53,13 @@ const ACTION: &str = "cluster/postgresql/upgrade-major";
 /// A major upgrade, or its rehearsal.
 pub struct Upgrade {
     rehearsal: Option<RehearsalRequest>,
+    skipped: Skipped,
     phase: UpgradePhase,
     /// The state of the nodes when this run took the lock.
     states: UpgradeStates,
     is_rolled_back: bool,
+    /// The refusals of the survey. The nodes are checked all the same, so that one run reports every obstacle.
+    obstacles: Vec<Finding>,
     /// The cluster, compared with the inventory at the old version. Only an upgrade that has not started has it.
     old: Option<Rc<Observation>>,
     /// The cluster, compared with the inventory as it is.
@@ -74,29 +85,23 @@ impl Workflow for Upgrade {
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
-        let survey = Section::Unlocked(Hosts::All, stages![Survey]);
+        let survey = Section::Unlocked(self.skipped.hosts(), stages![Survey]);
         if self.rehearsal.is_some() {
             let check = Section::Locked {
                 hosts: Hosts::All,
                 action: "cluster/postgresql/check-upgrade",
-                question: |upgrade: &Self| {
-                    upgrade
-                        .installs_packages()
-                        .then(|| msg!("To install the packages of the new version, type the cluster name:"))
-                },
+                question: Self::question,
                 stages: stages![Survey, InstallPackages, PrepareNodes, DiscardPreparation],
             };
             return vec![survey, check, Section::Unlocked(Hosts::All, stages![UpgradeCopy])];
         }
         let upgrade = Section::Locked {
-            hosts: Hosts::All,
+            hosts: self.skipped.hosts(),
             action: ACTION,
-            question: |upgrade: &Self| {
-                (upgrade.phase == UpgradePhase::NotStarted)
-                    .then(|| msg!("To start the upgrade, type the cluster name:"))
-            },
+            question: Self::question,
             stages: stages![
                 Survey,
+                ReverseUndo,
                 InstallPackages,
                 PrepareNodes,
                 DeferSignals,
@@ -107,6 +112,7 @@ impl Workflow for Upgrade {
                 UpgradeStandbys,
                 // The point of no return.
                 StartNewVersion,
+                DetachSubscriptions,
                 AdoptBackups,
                 AwaitStandbys,
                 UpdateExtensions,
@@ -151,9 +157,11 @@ impl Upgrade {
     pub const fn new(rehearsal: Option<RehearsalRequest>) -> Self {
         Self {
             rehearsal,
+            skipped: Skipped(BTreeSet::new()),
             phase: UpgradePhase::NotStarted,
             states: UpgradeStates::new(),
             is_rolled_back: false,
+            obstacles: Vec::new(),
             old: None,
             new: None,
             reports: Vec::new(),
@@ -163,8 +171,22 @@ impl Upgrade {
         }
     }
 
+    /// Lets an upgrade whose new version has started continue without these nodes, if they are unreachable.
+    #[must_use]
+    pub fn skipping(self, nodes: BTreeSet<NodeName>) -> Self {
+        Self { skipped: Skipped(nodes), ..self }
+    }
+
     fn roles(&self) -> Result<&MajorUpgrade, ApplyError> {
         self.roles.as_ref().ok_or_else(out_of_order)
+    }
+
+    fn question(&self) -> Option<Message> {
+        if self.rehearsal.is_some() || !self.obstacles.is_empty() {
+            self.installs_packages().then(|| msg!("To install the packages of the new version, type the cluster name:"))
+        } else {
+            (self.phase == UpgradePhase::NotStarted).then(|| msg!("To start the upgrade, type the cluster name:"))
+        }
     }
 
     fn installs_packages(&self) -> bool {

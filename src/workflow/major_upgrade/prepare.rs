@@ -6,15 +6,17 @@ use futures_util::future::join_all;
 
 use super::{Upgrade, steps, survey};
 use crate::apply::ApplyError;
+use crate::apply::database::sql;
 use crate::apply::install::prepare;
 use crate::apply::run::Run;
 use crate::cluster::{ComponentName, Endpoint, NodeName};
-use crate::message::msg;
-use crate::observe::Observation;
+use crate::health::Finding;
+use crate::message::{ToMessage, msg};
+use crate::observe::{Observation, ObserveError};
 use crate::plan::{self, SettingsChange, UpgradePhase};
-use crate::protocol::{InstalledVersion, Password, UpgradeSetup, UpgradeStep};
+use crate::protocol::{InstalledVersion, Notice, Password, Prepared, UpgradeSetup, UpgradeStep};
 use crate::workflow::session::out_of_order;
-use crate::workflow::{Cause, Session, Stage};
+use crate::workflow::{Cause, Session, Stage, task};
 
 /// Installs the packages of the new version and of its extensions, and creates its directories.
 pub(super) struct InstallPackages;
@@ -31,7 +33,7 @@ impl Stage<Upgrade> for InstallPackages {
     }
 }
 
-/// Tests the configuration, the extensions and the collations on each node, and runs `pg_upgrade --check` on the leader.
+/// Tests the new version, the replay and the archiving, and refuses the upgrade with all obstacles that this run has found.
 pub(super) struct PrepareNodes;
 
 impl Stage<Upgrade> for PrepareNodes {
@@ -45,21 +47,27 @@ impl Stage<Upgrade> for PrepareNodes {
         for job in [steps::UPGRADE_JOB, steps::REHEARSAL_JOB] {
             steps::forget_job(session.fleet, job).await?;
         }
-        let shared = &*upgrade;
+        let (shared, roles) = (&*upgrade, upgrade.roles()?.clone());
+        // `pg_upgrade --check` stops at a prepared transaction, which a standby does not show.
+        let has_prepared = shared.states.values().any(|state| !state.prepared.is_empty());
+        let checker = roles.standbys.first().filter(|_| has_prepared).unwrap_or(&roles.leader);
         let prepared = steps::databases(session.fleet).map(async |host| {
             let (setup, files) = (setup(shared, session, &host.name)?, changed_files(shared, &host.name));
             let title = msg!("checking the cluster with PostgreSQL {major}", major = setup.new.major);
-            let locales: Vec<String> =
-                steps::query(session.events, host, title, &UpgradeStep::Prepare { setup, files }).await?;
-            Ok(plan::collation_refusal(&host.name, &locales))
+            let step = UpgradeStep::Prepare { setup, files, runs_check: host.name == *checker };
+            let Prepared { obstacles, locales } = steps::query(session.events, host, title, &step).await?;
+            Ok((findings(&host.name, &obstacles), plan::collation_refusal(&host.name, &locales)))
         });
-        let refusals = join_all(prepared).await.into_iter().collect::<Result<Vec<_>, ApplyError>>()?;
-        let refusals = refusals.into_iter().flatten().take(1).collect();
-        if upgrade.rehearsal.is_some() {
-            survey::warn(upgrade, refusals);
-            return Ok(());
+        let (found, collations): (Vec<_>, Vec<_>) =
+            join_all(prepared).await.into_iter().collect::<Result<_, ApplyError>>()?;
+        let found = found.into_iter().flatten().chain(collations.into_iter().flatten().take(1)).collect();
+        let mut obstacles = [upgrade.obstacles.clone(), survey::unaccepted(upgrade, session, found)?].concat();
+        let run = &session.run_with(upgrade.old.as_deref())?;
+        if obstacles.is_empty() && upgrade.rehearsal.is_none() {
+            Box::pin(checkpoints(run, &roles.leader)).await?;
         }
-        steps::permit(session, refusals)
+        obstacles.extend(Box::pin(wal_obstacles(run, &roles.leader)).await?);
+        if obstacles.is_empty() { Ok(()) } else { Err(ObserveError::Refused(obstacles).into()) }
     }
 
     /// The next run repeats a cleanup that fails, and the first error matters more.
@@ -69,6 +77,31 @@ impl Stage<Upgrade> for PrepareNodes {
         }
         Ok(())
     }
+}
+
+fn findings(node: &NodeName, obstacles: &[Notice]) -> Vec<Finding> {
+    let finding = |notice: &Notice| {
+        Finding::down(plan::UPGRADE_OBSTACLE, node, notice.to_message()).remedy(notice.hint().unwrap_or_default())
+    };
+    obstacles.iter().map(finding).collect()
+}
+
+/// They shorten the pause. They can take an hour, so they run while Patroni can still fail over.
+async fn checkpoints(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
+    sql::checkpoint(run, leader).await?;
+    join_all(steps::others(run.fleet, leader).map(|host| sql::checkpoint(run, &host.name))).await.into_iter().collect()
+}
+
+/// The pause waits until the leader has archived its last WAL, and until each standby has replayed it.
+async fn wal_obstacles(run: &Run<'_>, leader: &NodeName) -> Result<Vec<Finding>, ApplyError> {
+    let title = &msg!("checking that new WAL is archived and replayed");
+    let position = Box::pin(task::send(run.host(leader)?, title, &UpgradeStep::WriteWal)).await?;
+    let step = &UpgradeStep::AwaitWal { position };
+    let waits = steps::databases(run.fleet).map(async |host| {
+        let obstacles: Vec<Notice> = steps::query(run.events, host, title.clone(), step).await?;
+        Ok(findings(&host.name, &obstacles))
+    });
+    Ok(join_all(waits).await.into_iter().collect::<Result<Vec<_>, ApplyError>>()?.concat())
 }
 
 /// Deletes the empty cluster of the new version.

@@ -7,7 +7,7 @@ use crate::cluster::{NodeName, NodeRole};
 use crate::health::Finding;
 use crate::host::{Fleet, Host};
 use crate::message::msg;
-use crate::plan::{UpgradePhase, UpgradeStates};
+use crate::plan::{UPGRADE_OBSTACLE, UpgradePhase, UpgradeStates};
 use crate::protocol::{JobState, TaskRequest, UpgradeStep};
 use crate::workflow::task::{Task, send};
 pub(super) use crate::workflow::task::{perform, permit, query, refuse, run_job};
@@ -23,7 +23,11 @@ impl Task for UpgradeStep {
     }
 
     fn check_id(&self) -> Option<&'static str> {
-        matches!(self, Self::Status | Self::Prepare { .. } | Self::Rehearse { .. }).then_some("upgrade.check")
+        match self {
+            Self::Status | Self::Prepare { .. } | Self::Rehearse { .. } => Some(UPGRADE_OBSTACLE),
+            Self::TestFallback => Some("upgrade.fallback"),
+            _ => None,
+        }
     }
 }
 

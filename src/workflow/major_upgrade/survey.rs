@@ -17,14 +17,18 @@ impl Stage<Upgrade> for Survey {
     const KIND: StageKind = StageKind::Check;
 
     async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
+        upgrade.reports.extend(upgrade.skipped.check(session)?);
         let (states, phase) = steps::read_phase(session.fleet).await?;
+        if !plan::has_started(&states) && !session.fleet.left_out().is_empty() {
+            return Err(ObserveError::Hosts(session.fleet.left_out().values().cloned().collect()).into());
+        }
         match phase {
             UpgradePhase::NotStarted => {}
-            UpgradePhase::Undoing => return Err(steps::continue_with(UNDO)),
-            UpgradePhase::Finishing => return Err(steps::continue_with(FINISH)),
+            UpgradePhase::Undoing if !plan::can_reverse_undo(&states) => return Err(steps::continue_with(UNDO)),
+            UpgradePhase::Finishing | UpgradePhase::LeftOver => return Err(steps::continue_with(FINISH)),
             UpgradePhase::Completed if upgrade.rehearsal.is_some() => return Err(steps::continue_with(FINISH)),
             _ if upgrade.rehearsal.is_some() => return Err(steps::continue_with(UPGRADE)),
-            UpgradePhase::Interrupted | UpgradePhase::Switching | UpgradePhase::Completed => {
+            UpgradePhase::Interrupted | UpgradePhase::Switching | UpgradePhase::Completed | UpgradePhase::Undoing => {
                 (upgrade.phase, upgrade.roles) = (phase, MajorUpgrade::recorded(&states));
                 if session.fleet.is_locked() {
                     (upgrade.new, upgrade.states) = (Some(observed(session).await?.into()), states);
@@ -81,27 +85,46 @@ async fn check_cluster(
         return Err(steps::refuse(Finding::down("upgrade.version", "cluster", text).remedy(hint)));
     }
     let old = Box::pin(observe(&old_context, fleet, events, VipWrite::Tested)).await?;
-    let unfit = plan::unfit_for_upgrade(&old.plan, &old.health);
-    if !unfit.is_empty() {
-        return Err(ObserveError::Refused(unfit).into());
+    let mut obstacles = plan::unfit_for_upgrade(&old.plan, &old.health);
+    let is_healthy = plan::blocking_findings(&old.health).is_empty();
+    // Otherwise the checks of the nodes would fail for the same cause, or install the packages of another change.
+    let can_check_nodes = obstacles.is_empty() || (is_healthy && old.plan.serving().count() == old.plan.actions.len());
+    let roles = MajorUpgrade::choose(context.cluster, &old.cluster_state, leader, from, to);
+    let refusals = roles.refusals(context.cluster, &old.cluster_state, &old.health, server);
+    obstacles.extend(unaccepted(upgrade, session, refusals)?);
+    if !can_check_nodes {
+        return Err(ObserveError::Refused(obstacles).into());
     }
     if old.cluster_state.leader.as_ref() != Some(leader) {
         return Err(ApplyError::changed_since_planning());
     }
     new.permitted_packages(context)?;
-    let roles = MajorUpgrade::choose(context.cluster, &old.cluster_state, leader, from, to);
-    let refusals = roles.refusals(context.cluster, &old.cluster_state, &old.health, server);
-    if upgrade.rehearsal.is_none() {
-        steps::permit(session, refusals)?;
-    } else if fleet.is_locked() {
-        warn(upgrade, refusals);
+    // A run that has found an obstacle was not confirmed, so it is refused even if that obstacle is gone.
+    if !obstacles.is_empty() {
+        upgrade.obstacles = obstacles;
     }
+    upgrade.states.clone_from(states);
     (upgrade.old, upgrade.new) = (Some(old.into()), Some(new.into()));
     Ok(roles)
 }
 
-/// A rehearsal continues after the findings that `--ignore` accepts.
-pub(super) fn warn(upgrade: &mut Upgrade, findings: Vec<Finding>) {
+/// Returns the findings that refuse the command. A rehearsal only warns about those that `--ignore` accepts.
+pub(super) fn unaccepted(
+    upgrade: &mut Upgrade,
+    session: &Session<'_>,
+    findings: Vec<Finding>,
+) -> Result<Vec<Finding>, ApplyError> {
+    let (ignored, is_rehearsal) = (session.context()?.ignored, upgrade.rehearsal.is_some());
+    let (refusing, accepted) = findings
+        .into_iter()
+        .partition(|finding| finding.id == plan::UPGRADE_OBSTACLE || !(is_rehearsal || ignored.contains(finding.id)));
+    if is_rehearsal && session.fleet.is_locked() {
+        warn(upgrade, accepted);
+    }
+    Ok(refusing)
+}
+
+fn warn(upgrade: &mut Upgrade, findings: Vec<Finding>) {
     let warning = |Finding { id, text, remedy, .. }| {
         Remark::Warning(Message::lines([msg!("the upgrade would be refused ({id}): {text}"), remedy]))
     };
@@ -114,6 +137,10 @@ fn explain(upgrade: &mut Upgrade, cluster: &Cluster, roles: &MajorUpgrade) {
     let names = Message::list(packages.iter().map(Message::verbatim));
     let installation = (!packages.is_empty())
         .then(|| msg!("These packages are installed first, while the cluster keeps running: {names}."));
-    let effects = if upgrade.rehearsal.is_some() { Vec::new() } else { roles.effects(cluster) };
+    let only_checks = upgrade.rehearsal.is_some() || !upgrade.obstacles.is_empty();
+    let effects = if only_checks { Vec::new() } else { roles.effects(cluster) };
+    if installation.is_some() {
+        warn(upgrade, upgrade.obstacles.clone());
+    }
     upgrade.reports.extend(installation.into_iter().chain(effects).map(Remark::Effect));
 }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::steps::{self, UPGRADE_JOB, databases, others, perform, query};
 use super::{Remark, Upgrade};
-use crate::apply::database::{pause, sql};
+use crate::apply::database::pause;
 use crate::apply::members::client;
 use crate::apply::run::Run;
 use crate::apply::step::step;
@@ -47,7 +47,7 @@ impl Upgrade {
     }
 }
 
-/// Keeps Patroni from starting or failing over, and runs the checkpoints that shorten the pause.
+/// Keeps Patroni from starting or failing over.
 pub(super) struct HoldCluster;
 
 impl Stage<Upgrade> for HoldCluster {
@@ -58,12 +58,10 @@ impl Stage<Upgrade> for HoldCluster {
     }
 
     async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
-        let (run, leader) = (&upgrade.run(session)?, &upgrade.roles()?.leader);
+        let run = &upgrade.run(session)?;
         perform(run.events, databases(run.fleet), msg!("keeping Patroni from starting again"), &UpgradeStep::Hold)
             .await?;
-        Box::pin(pause::pause_with_timer(run, leader)).await?;
-        sql::checkpoint(run, leader).await?;
-        join_all(others(run.fleet, leader).map(|host| sql::checkpoint(run, &host.name))).await.into_iter().collect()
+        Box::pin(pause::pause_all_members(run)).await
     }
 
     /// The nodes know whether a failed start of the new version has opened their files, and the rollback asks them.
@@ -250,13 +248,15 @@ pub(super) async fn roll_back(run: &Run<'_>) -> Result<bool, ApplyError> {
             .and_then(|state| state.progress.as_ref())
             .is_some_and(|record| record.role == UpgradeRole::Leader)
     };
-    // The records are deleted last, so without the leader's only that step remains.
-    if let Some(leader) = states.keys().find(is_leader) {
+    // The records are deleted last, so without the leader's only that step remains. If its host is left out, Patroni elects a leader.
+    let substitute = states.iter().find(|(_, state)| state.progress.is_some() && !fleet.left_out().is_empty());
+    if let Some(leader) = states.keys().find(is_leader).or(substitute.map(|(name, _)| name)) {
         let title = msg!("returning to the files of the old version");
         // The leader goes first. If the new version is starting there, the other nodes stay as they are.
         perform(events, [run.host(leader)?], title.clone(), &UpgradeStep::Revert).await?;
         perform(events, others(fleet, leader), title, &UpgradeStep::Revert).await?;
-        if steps::read_all(fleet).await?.values().all(|state| !state.is_running) {
+        // Without the leader, the keys say which standby has all commits.
+        if is_leader(&leader) && steps::read_all(fleet).await?.values().all(|state| !state.is_running) {
             delete_stale_keys(run).await?;
         }
         perform(events, databases(fleet), msg!("starting Patroni"), &UpgradeStep::StartPatroni).await?;

@@ -2,33 +2,50 @@
 //!
 //! Before the first start of the new version, each node returns to its own files. After it, only the fallback node has such files.
 
+use std::collections::BTreeSet;
+
 use super::finish::COPY_SECONDS;
+use super::skipped::{self, Skipped};
 use super::steps::{self, databases, others, perform};
-use super::{FINISH, Remark, UNDO, afterwards, prepare, survey, switch};
+use super::{FINISH, Remark, UNDO, UPGRADE, afterwards, prepare, survey, switch};
 use crate::apply::rollout::activate;
 use crate::apply::run::Run;
 use crate::apply::wait::health;
 use crate::apply::{ApplyError, pooler};
 use crate::cluster::NodeName;
 use crate::health::{Finding, WorkflowKind};
-use crate::message::{ToMessage, msg};
-use crate::observe::Observation;
+use crate::message::{Message, ToMessage, msg};
+use crate::observe::{Observation, ObserveError};
 use crate::plan::admission::Command;
-use crate::plan::{self, UpgradePhase};
-use crate::protocol::{UpgradeRole, UpgradeStage, UpgradeStep};
+use crate::plan::{self, OutdatedNode, UpgradePhase, UpgradeStates};
+use crate::protocol::{UpgradeProgress, UpgradeRole, UpgradeStage, UpgradeState, UpgradeStep};
 use crate::workflow::stage::stages;
-use crate::workflow::{Hosts, Recording, Section, Session, Stage, StageKind, Workflow};
+use crate::workflow::{Recording, Section, Session, Stage, StageKind, Workflow};
 
 /// The way back from an upgrade.
 #[derive(Default)]
 pub struct UndoUpgrade {
     /// The version to which the cluster returns, if an upgrade is in progress.
     pub version: Option<u16>,
-    /// The node whose data replaces all other data, and whether its Patroni is still held. `None` if no write is lost.
-    fallback: Option<(NodeName, bool)>,
+    /// The node whose data replaces all other data, with its state. `None` if no write is lost.
+    fallback: Option<(NodeName, UpgradeState)>,
+    /// The nodes to copy again, if an earlier run has left them out and has otherwise ended.
+    left_over: Option<Vec<OutdatedNode>>,
+    skipped: Skipped,
     is_confirmed: bool,
     observation: Option<Box<Observation>>,
     reports: Vec<Remark>,
+}
+
+impl UndoUpgrade {
+    /// Creates the workflow. It continues without the `skipped` nodes if they are unreachable.
+    pub fn new(skipped: BTreeSet<NodeName>) -> Self {
+        Self { skipped: Skipped(skipped), ..Self::default() }
+    }
+
+    fn deletes_data(&self) -> bool {
+        self.fallback.is_some() || self.left_over.as_ref().is_some_and(|nodes| !nodes.is_empty())
+    }
 }
 
 impl Workflow for UndoUpgrade {
@@ -36,25 +53,26 @@ impl Workflow for UndoUpgrade {
     type Report = Remark;
 
     const KIND: WorkflowKind = WorkflowKind::Upgrade;
+    const STAYS_ON_SKIPPED_HOSTS: bool = true;
 
     #[inline]
     fn sections(&self) -> Vec<Section<Self>> {
         let undo = Section::Locked {
-            hosts: Hosts::All,
+            hosts: self.skipped.hosts(),
             action: "cluster/postgresql/undo-upgrade",
-            question: |undo: &Self| undo.fallback.is_some().then(|| msg!("To continue, type the cluster name:")),
+            question: |undo: &Self| undo.deletes_data().then(|| msg!("To continue, type the cluster name:")),
             stages: stages![FindWayBack, ReturnToOldVersion, AwaitReplicas],
         };
-        vec![Section::Unlocked(Hosts::All, stages![FindWayBack]), undo]
+        vec![Section::Unlocked(self.skipped.hosts(), stages![FindWayBack]), undo]
     }
 
     fn command(&self) -> Command {
         Command::UndoUpgrade
     }
 
-    /// Once it has begun, only this command restores writes.
     fn recording(&self) -> Option<Recording> {
-        Some(Recording { resume: UNDO.to_owned(), ..Recording::default() })
+        let cancel = if self.fallback.is_some() { UPGRADE } else { "" }.to_owned();
+        Some(Recording { resume: UNDO.to_owned(), cancel, ..Recording::default() })
     }
 
     fn take_reports(&mut self) -> Vec<Remark> {
@@ -70,39 +88,72 @@ impl Stage<UndoUpgrade> for FindWayBack {
     const KIND: StageKind = StageKind::Check;
 
     async fn run(&self, undo: &mut UndoUpgrade, session: &Session<'_>) -> Result<(), ApplyError> {
-        let (states, phase) = steps::read_phase(session.fleet).await?;
-        if phase == UpgradePhase::Finishing {
+        let (fleet, warnings) = (session.fleet, undo.skipped.check(session)?);
+        let (states, phase) = steps::read_phase(fleet).await?;
+        let mut records = states.iter().filter_map(|(name, state)| Some((name, state, state.progress.as_ref()?)));
+        undo.version = records.clone().next().map(|(.., record)| record.from);
+        let is_left_over = phase == UpgradePhase::LeftOver;
+        let runs_old_version = states.values().any(|state| state.is_primary && state.major == undo.version);
+        if phase == UpgradePhase::Finishing || (is_left_over && !runs_old_version) {
             return Err(steps::continue_with(FINISH));
         }
-        let mut records =
-            states.iter().filter_map(|(name, state)| Some((name, state.is_held, state.progress.as_ref()?)));
-        undo.version = records.clone().next().map(|(.., record)| record.from);
-        let loses_writes = phase == UpgradePhase::Undoing || plan::has_started(&states);
+        undo.left_over = plan::outdated_nodes(&states).filter(|_| is_left_over);
+        let has_started = plan::has_started(&states) || plan::may_have_started_unseen(&states);
+        let loses_writes = !is_left_over && (phase == UpgradePhase::Undoing || has_started);
         let fallback = records.find(|(.., record)| record.role == UpgradeRole::Fallback).filter(|_| loses_writes);
         if loses_writes && fallback.is_none() {
-            let text = msg!("the new version has started, and no standby has kept the old one");
-            let hint = msg!(
-                "Run `quorate {command}`. The guide to major upgrades explains how to restore a backup of the old version.",
-                command = FINISH
-            );
-            return Err(steps::refuse(Finding::down("upgrade.fallback", "cluster", text).remedy(hint)));
+            return Err(no_fallback(session));
         }
-        undo.fallback = fallback.map(|(name, is_held, _)| (name.clone(), is_held));
-        if session.fleet.is_locked() {
-            if loses_writes && !undo.is_confirmed {
+        undo.fallback = fallback.map(|(name, state, _)| (name.clone(), state.clone()));
+        let untested = fallback.filter(|(_, state, _)| state.is_standby).and_then(|(name, ..)| fleet.host(name));
+        perform(session.events, untested, msg!("testing the old version"), &UpgradeStep::TestFallback).await?;
+        if fleet.is_locked() {
+            if undo.deletes_data() && !undo.is_confirmed {
                 return Err(ApplyError::changed_since_planning());
             }
             undo.observation = Some(survey::observed(session).await?);
-        } else if let Some((node, _, record)) = fallback {
-            undo.is_confirmed = true;
-            undo.reports.push(Remark::Effect(msg!(
-                "The cluster returns to the data of PostgreSQL {major} on {node}. All writes since {time} are lost, and unlogged tables are empty. The data of the other nodes is deleted and copied again.",
-                major = record.from,
-                time = record.stopped_at.as_deref().unwrap_or_default()
-            )));
+            skipped::require_stopped(&session.run_with(undo.observation.as_deref())?).await?;
+        } else {
+            undo.is_confirmed = undo.deletes_data();
+            undo.reports.extend(undo.left_over.iter().flatten().map(skipped::deletion));
+            undo.reports.extend(fallback.into_iter().flat_map(|(node, _, record)| effects(node, record, &states)));
         }
+        undo.reports.extend(warnings);
         Ok(())
     }
+}
+
+fn no_fallback(session: &Session<'_>) -> ApplyError {
+    let left_out = session.fleet.left_out();
+    if !left_out.is_empty() {
+        // One of these hosts may be the fallback node.
+        return ObserveError::Hosts(left_out.values().cloned().collect()).into();
+    }
+    let text = msg!("the new version has started, and no standby has kept the old one");
+    let hint = msg!(
+        "Run `quorate {command}`. The guide to major upgrades explains how to restore a backup of the old version.",
+        command = FINISH
+    );
+    steps::refuse(Finding::down("upgrade.fallback", "cluster", text).remedy(hint))
+}
+
+fn effects(node: &NodeName, record: &UpgradeProgress, states: &UpgradeStates) -> Vec<Remark> {
+    let loss = msg!(
+        "The cluster returns to the data of PostgreSQL {major} on {node}. All writes since {time} are lost, and unlogged tables are empty. The data of the other nodes is deleted and copied again.",
+        major = record.from,
+        time = record.stopped_at.as_deref().unwrap_or_default()
+    );
+    let files = states.iter().any(|(name, state)| name != node && !state.user_files.is_empty()).then(|| {
+        msg!("Files that are not PostgreSQL's own move to a directory beside the data directory, whose name contains `.kept-`.")
+    });
+    let subscriptions = (!record.subscriptions.is_empty()).then(|| {
+        msg!(
+            "These subscriptions skip the changes that the new version has received: {names}. If it has received any, drop each one, empty its tables and create it again.",
+            names = record.subscriptions.join(", ")
+        )
+    });
+    let effects: [Option<Message>; 3] = [Some(loss), files, subscriptions];
+    effects.into_iter().flatten().map(Remark::Effect).collect()
 }
 
 struct ReturnToOldVersion;
@@ -117,8 +168,12 @@ impl Stage<UndoUpgrade> for ReturnToOldVersion {
     async fn run(&self, undo: &mut UndoUpgrade, session: &Session<'_>) -> Result<(), ApplyError> {
         let run = &session.run_with(undo.observation.as_deref())?;
         let work = async {
+            if let Some(nodes) = &undo.left_over {
+                skipped::rebuild(session, nodes).await?;
+                return switch::forget(run).await;
+            }
             match &undo.fallback {
-                Some((node, is_held)) => Box::pin(promote_fallback(session, run, node, *is_held)).await,
+                Some((node, state)) => Box::pin(promote_fallback(session, run, node, state)).await,
                 None if steps::read_phase(run.fleet).await?.1 == UpgradePhase::NotStarted => {
                     prepare::discard(session).await
                 }
@@ -135,13 +190,15 @@ async fn promote_fallback(
     session: &Session<'_>,
     run: &Run<'_>,
     node: &NodeName,
-    is_held: bool,
+    state: &UpgradeState,
 ) -> Result<(), ApplyError> {
     let (Run { fleet, events, .. }, fallback) = (*run, run.host(node)?);
     let mark = UpgradeStep::Mark { stage: UpgradeStage::Undoing };
     perform(events, databases(fleet), msg!("saving the progress of the operation"), &mark).await?;
     perform(events, others(fleet, node), msg!("stopping the new version"), &UpgradeStep::Halt).await?;
-    if is_held {
+    if state.is_held || state.is_standby {
+        let running = (!state.is_held).then_some(fallback);
+        perform(events, running, msg!("stopping Patroni and PostgreSQL"), &UpgradeStep::Halt).await?;
         switch::delete_stale_keys(run).await?;
     }
     perform(events, [fallback], msg!("starting Patroni"), &UpgradeStep::StartPatroni).await?;
@@ -156,8 +213,13 @@ async fn promote_fallback(
     )
     .await?;
     if session.cluster.backup.is_some() {
-        afterwards::on_primary(session, vec![fallback], afterwards::ADOPTING.to_message(), &UpgradeStep::AdoptBackups)
-            .await?;
+        afterwards::on_primary::<()>(
+            session,
+            vec![fallback],
+            afterwards::ADOPTING.to_message(),
+            &UpgradeStep::AdoptBackups,
+        )
+        .await?;
     }
     switch::forget(run).await
 }

@@ -5,7 +5,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use quorate::apply::{ApplyError, Outcome};
+use quorate::cluster::NodeName;
 use quorate::message::{Message, msg};
+use quorate::observe::ObserveError;
 use quorate::workflow::major_upgrade::{FINISH, FinishUpgrade, RehearsalRequest, UNDO, UPGRADE, UndoUpgrade, Upgrade};
 use quorate::workflow::{Remark, Workflow};
 use serde_json::{Value, json};
@@ -13,6 +15,7 @@ use serde_json::{Value, json};
 use crate::cli::commands::bundle::Source;
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
+use crate::cli::operate::NodeByNode;
 use crate::cli::run_input::RunInput;
 use crate::cli::workflow::WorkflowCommand;
 use crate::cli::{operate, output};
@@ -23,10 +26,10 @@ use crate::cli::{operate, output};
 #[allow(clippy::struct_excessive_bools, clippy::struct_field_names, reason = "clap needs one field for each option")]
 pub(super) struct Major {
     /// Upgrade to the major version in the inventory, or continue an interrupted major upgrade
-    #[arg(long, conflicts_with_all = ["to", "nodes", "skip_unreachable"])]
+    #[arg(long, conflicts_with_all = ["to", "nodes"])]
     major: bool,
     /// Test the major upgrade on a copy of a standby, and predict its pause
-    #[arg(long, requires = "major", conflicts_with_all = ["undo", "finish"])]
+    #[arg(long, requires = "major", conflicts_with_all = ["undo", "finish", "skip_unreachable"])]
     rehearse: bool,
     /// Run this query on the upgraded copy of --rehearse, and print its result
     #[arg(long, value_name = "SQL", requires = "rehearse")]
@@ -60,29 +63,25 @@ impl Major {
 /// The last line and the fields of the `result` record.
 type Ending = (Outcome, Message, Vec<(&'static str, Value)>);
 
-pub(super) fn run(
-    context: &Context,
-    options: &Major,
-    yes: bool,
-    ignored: BTreeSet<String>,
-) -> Result<ExitCode, Failure> {
+pub(super) fn run(context: &Context, options: &Major, common: &NodeByNode) -> Result<ExitCode, Failure> {
     let words = match options {
         Major { finish: true, .. } => FINISH,
         Major { undo: true, .. } => UNDO,
         Major { rehearse: true, .. } => "upgrade --major --rehearse",
         _ => UPGRADE,
     };
-    let mut input = RunInput::read(context, words, ignored)?;
+    let mut input = RunInput::read(context, words, common.ignore.iter().cloned().collect())?;
+    let (yes, skipped) = (common.yes, common.skip.nodes(&input.cluster)?);
     input.use_bundle(context, options.source.open(context)?);
     context.begin_json("upgrade")?;
     let command = &WorkflowCommand { context, cluster: &input.cluster, input: Some(&input), words, yes };
     let (outcome, summary, fields) = match options {
-        Major { finish: true, .. } => finish(command)?,
-        Major { undo: true, .. } => undo(command)?,
+        Major { finish: true, .. } => finish(command, skipped)?,
+        Major { undo: true, .. } => undo(command, skipped)?,
         Major { rehearse: true, .. } => {
             rehearse(command, RehearsalRequest { query: options.show.clone(), database: options.database.clone() })?
         }
-        _ => upgrade(command)?,
+        _ => upgrade(command, skipped)?,
     };
     operate::print_outcome(context, words, outcome, Some(summary), fields)
 }
@@ -110,7 +109,11 @@ fn drive<W: Workflow<Error = ApplyError, Report = Remark>>(
         }
         _ => Vec::new(),
     };
-    let failure = command.failure(None, error);
+    let may_skip = W::STAYS_ON_SKIPPED_HOSTS && matches!(&error, ApplyError::Observe(ObserveError::Hosts(_)));
+    let mut failure = command.failure(None, error);
+    failure.hints.extend(may_skip.then(|| {
+        msg!("If a host is lost, add `--skip-unreachable NODE`. `--undo` cannot leave out the fallback node.")
+    }));
     Err(if hints.is_empty() { failure } else { Failure { hints, ..failure } })
 }
 
@@ -118,8 +121,8 @@ fn seconds(duration: Duration) -> String {
     format!("{:.1}", duration.as_secs_f64())
 }
 
-fn upgrade(command: &WorkflowCommand<'_>) -> Result<Ending, Failure> {
-    let mut upgrade = Upgrade::new(None);
+fn upgrade(command: &WorkflowCommand<'_>, skipped: BTreeSet<NodeName>) -> Result<Ending, Failure> {
+    let mut upgrade = Upgrade::new(None).skipping(skipped);
     drive(command, &mut upgrade)?;
     let (context, roles) = (command.context, upgrade.roles.as_ref());
     let finish = context.command(FINISH);
@@ -166,8 +169,8 @@ fn rehearse(command: &WorkflowCommand<'_>, request: RehearsalRequest) -> Result<
     ))
 }
 
-fn finish(command: &WorkflowCommand<'_>) -> Result<Ending, Failure> {
-    let mut finish = FinishUpgrade::default();
+fn finish(command: &WorkflowCommand<'_>, skipped: BTreeSet<NodeName>) -> Result<Ending, Failure> {
+    let mut finish = FinishUpgrade::new(skipped);
     drive(command, &mut finish)?;
     let summary = if finish.was_unfinished {
         msg!("the major upgrade is finished")
@@ -177,8 +180,8 @@ fn finish(command: &WorkflowCommand<'_>) -> Result<Ending, Failure> {
     Ok((Outcome { changed: finish.was_unfinished, ..Outcome::UNCHANGED }, summary, Vec::new()))
 }
 
-fn undo(command: &WorkflowCommand<'_>) -> Result<Ending, Failure> {
-    let mut undo = UndoUpgrade::default();
+fn undo(command: &WorkflowCommand<'_>, skipped: BTreeSet<NodeName>) -> Result<Ending, Failure> {
+    let mut undo = UndoUpgrade::new(skipped);
     drive(command, &mut undo)?;
     let summary = match undo.version {
         Some(major) => {

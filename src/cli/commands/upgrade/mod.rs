@@ -81,7 +81,7 @@ fn warn_of_faults(context: &Context, verb: &Upgrade) -> Result<(), Failure> {
 /// Installs another minor release of PostgreSQL, or performs a major upgrade.
 pub(crate) fn run(context: &Context, verb: &Upgrade) -> Result<ExitCode, Failure> {
     if verb.major.is_requested(context)? {
-        return major::run(context, &verb.major, verb.on.yes, verb.on.ignore.iter().cloned().collect());
+        return major::run(context, &verb.major, &verb.on);
     }
     let words = verb.to.as_ref().map_or_else(|| "upgrade".to_owned(), |release| format!("upgrade --to {release}"));
     warn_of_faults(context, verb)?;
