@@ -204,6 +204,9 @@ impl Past {
     pub(crate) fn drop_subscription(&mut self, stage: &Stage) {
         self.outside.stop_feed();
         on_primary(stage, "DROP SUBSCRIPTION outside");
+        // A major upgrade detaches the subscription from its slot.
+        self.outside
+            .sql("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = 'outside'");
         self.parts.remove(&Part::Subscription);
     }
 

@@ -1,6 +1,8 @@
 //! Major upgrades from PostgreSQL 15 to 17. Debian 13, with the packages of version 15 from Debian 12.
 
 mod interruptions;
+mod obstacles;
+mod ways_out;
 mod whole;
 
 use serde_json::{Value, json};
@@ -141,6 +143,25 @@ fn whole_upgrade() {
         whole::old_backup,
         whole::failover_and_restore
     ]);
+}
+
+#[test]
+fn all_obstacles() {
+    let mut stage = Stage::copy_of(Base::Fifteen, "upgrade-obstacles");
+    stage.set("postgresql.parameters.max_prepared_transactions", json!(2));
+    with_backups(&mut stage);
+    stage.play(parts![obstacles::all_in_one_run]);
+}
+
+#[test]
+fn lost_hosts_and_ways_back() {
+    with_pooler_and_backups(Stage::copy_of(Base::Fifteen, "upgrade-ways"))
+        .play(parts![ways_out::undo, ways_out::finish_without_the_fallback]);
+}
+
+#[test]
+fn power_cuts_during_the_pause() {
+    with_pooler_and_backups(Stage::copy_on_own_disk(Base::Fifteen, "upgrade-power")).play(parts![ways_out::power_cuts]);
 }
 
 #[test]

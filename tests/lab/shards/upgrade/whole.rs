@@ -1,9 +1,6 @@
 //! One upgrade from its refusals to the life after it.
 
-use super::{
-    FINISH, REHEARSE, UPGRADE, assert_finished, assert_refused, major, require_version, sql, text,
-    upgrade_under_clients,
-};
+use super::{FINISH, REHEARSE, UPGRADE, assert_finished, major, require_version, sql, text, upgrade_under_clients};
 use crate::change::stage::{NODES, Stage};
 use crate::change::table::APPLY;
 use crate::harness::until;
@@ -20,17 +17,6 @@ pub(super) fn refusals(stage: &mut Stage) {
     require_version(stage, 17);
     refused(stage, &["plan"], "quorate upgrade --major");
     refused(stage, APPLY, "quorate upgrade --major");
-    let obstacles = [
-        ("SELECT pg_create_physical_replication_slot('tap', true)", "SELECT pg_drop_replication_slot('tap')", "tap"),
-        ("CREATE TABLE odd (one regproc)", "DROP TABLE odd", "public.odd.one"),
-        ("CREATE EXTENSION adminpack", "DROP EXTENSION adminpack", "adminpack"),
-        ("CREATE INDEX sorted ON stored (md5 COLLATE \"de-x-icu\")", "DROP INDEX sorted", "--ignore upgrade.collation"),
-    ];
-    for (create, remove, reason) in obstacles {
-        sql(stage, create);
-        refused(stage, UPGRADE, reason);
-        sql(stage, remove);
-    }
     require_version(stage, 15);
     stage.run(&["plan", "--exit-code"]).exits(0);
     stage.writer().since(begin).assert_uninterrupted();
@@ -56,25 +42,36 @@ pub(super) fn rehearsal(stage: &mut Stage) {
     }
 }
 
-/// The upgrade of a database with a past. It follows the hints of the refusals.
+/// The rough statistics of this index are complete only after a pooled client has reached the new version.
+const SLOW_ANALYZE: &str = "CREATE FUNCTION slow(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$BEGIN
+        FOR attempt IN 1..2000 LOOP
+            PERFORM pg_stat_clear_snapshot();
+            EXIT WHEN current_setting('default_statistics_target') <> '1' OR EXISTS (SELECT FROM pg_stat_activity WHERE application_name = 'pgbench');
+            PERFORM pg_sleep(0.1);
+        END LOOP;
+        RETURN n;
+    END$$;
+    CREATE TABLE sluggish AS SELECT 1 AS n; CREATE INDEX ON sluggish (slow(n));";
+
+/// The upgrade of a database with a past. It follows the hints of the refusals and of the warnings.
 pub(super) fn upgrade_and_finish(stage: &mut Stage) {
-    // A subscription that writes during `pg_upgrade` damages the standbys, and the upgrade deletes the log directory.
-    let mut past = Past::create(stage, &[Part::LogDirectory]);
+    let mut past = Past::create(stage, &[]);
     past.add_client(stage, &stage.safety().pause());
     require_version(stage, 17);
-    assert_refused(stage, "upgrade.slots");
-    past.drop_subscription(stage);
+    let refused = stage.run(&[UPGRADE, &["--json"]].concat()).exits(5);
+    assert_eq!(refused.finding_ids(&["down"]), ["upgrade.collation", "upgrade.slots"], "{refused:?}");
     past.drop_client();
-    let drop_slot = format!("SELECT pg_drop_replication_slot('{SLOT}')");
-    until("the slot to be free", || stage.sql_in("lab", stage.leader(), &drop_slot));
-    assert_refused(stage, "upgrade.collation");
+    sql(stage, SLOW_ANALYZE);
 
     upgrade(stage);
     sql(stage, "REINDEX TABLE past.words");
+    past.compare(stage, &stage.safety().pause(), 1, &[Part::Subscription]);
+    assert!(stage.lab().psql(stage.leader(), "lab", "ALTER SUBSCRIPTION outside ENABLE").err.contains("slot name"));
+    past.drop_subscription(stage);
     past.add(stage, Part::Subscription);
+    let drop_slot = format!("SELECT pg_drop_replication_slot('{SLOT}')");
     let pause = stage.safety().pause();
     past.add_client(stage, &pause);
-    past.compare(stage, &pause, 1, &[]);
     drop(pause);
 
     finish(stage);
@@ -87,7 +84,10 @@ pub(super) fn upgrade_and_finish(stage: &mut Stage) {
 fn upgrade(stage: &mut Stage) {
     let leader = stage.leader();
     assert_ne!(sql(stage, "SELECT timeline_id FROM pg_control_checkpoint()"), "1");
-    let result = upgrade_under_clients(stage, &[UPGRADE, &["--ignore", "upgrade.collation"]].concat());
+    let result = upgrade_under_clients(
+        stage,
+        &[UPGRADE, &["--ignore", "upgrade.collation", "--ignore", "upgrade.slots"]].concat(),
+    );
     let fallback = result["fallback"].as_str().expect("a fallback node");
     assert_eq!(stage.leader(), leader);
     assert_eq!(sql(stage, "SELECT count(*) FROM pg_stat_replication WHERE sync_state <> 'async'"), "1");
@@ -111,7 +111,8 @@ fn upgrade(stage: &mut Stage) {
 
 fn finish(stage: &mut Stage) {
     let begin = stage.writer().good();
-    stage.run(FINISH).exits(0);
+    let said = text(&stage.run(FINISH).exits(0));
+    assert!(said.contains("/15/lab on") && said.contains("log, notes.txt"), "{said}");
     stage.writer().since(begin).assert_uninterrupted();
     assert_finished(stage, &NODES);
 }
