@@ -75,6 +75,8 @@ impl Stage {
         eprintln!("cutting the power during `{}` at {texts:?}", verb.join(" "));
         let cut = |quorate: &mut Child| {
             wait(self);
+            // The cut takes a moment, in which the command must not begin its next step.
+            Run::of(Command::new("kill").args(["-STOP", &quorate.id().to_string()]));
             self.lab().send_power_cut("hosts").exits(0);
             quorate.kill().expect("it can be killed");
         };
