@@ -154,11 +154,15 @@ def pg_upgrade(setup: Setup, old: str, new: str, is_check: bool = False, **old_s
         arguments += [f"--old-port={setup['port']}", f"--new-port={PORT}", f"--socketdir={socket}", f"--jobs={os.cpu_count() or 1}"]
         arguments.append(f"--old-options={options(setup['old'], socket, **old_settings)}")
         arguments.append(f"--new-options={options(setup['new'], socket, archive_mode='off')}")
+        arguments += ["--no-sync"] if setup["new"]["major"] >= 15 else []
         try:
             run(setup["new"], "pg_upgrade", *arguments, *(["--check"] if is_check else []), directory=os.path.dirname(new))
         except OSError as error:
             raise OSError(explain_failure(str(error), os.path.dirname(new))) from None
     remove_file(f"{new}/postmaster.opts")
+    # After its own sync, pg_upgrade starts the new server once more without fsync.
+    if not is_check:
+        run(setup["new"], "initdb", "--sync-only", new)
 
 
 def upgrade_unchanged(setup: Setup, old: str, new: str, **old_settings: str) -> None:
