@@ -16,8 +16,10 @@ OF_CLUSTER = re.compile(
     r"|current_logfiles|(standby|recovery)\.signal"
 )
 
-# Patroni and ALTER SYSTEM write these files, so each version has its own copy.
-CONFIGURATION = re.compile(r"(postgresql(\.base|\.auto)?|pg_hba|pg_ident)\.conf(\.backup)?|patroni\.dynamic\.json")
+# Patroni, quorate and ALTER SYSTEM write these files, so each version has its own copy.
+CONFIGURATION = re.compile(
+    r"(postgresql(\.base|\.auto)?|pg_hba|pg_ident)\.conf(\.backup)?|patroni\.dynamic\.json|archiver\.quorate|quorate-slots\.json"
+)
 
 # A larger file is not one that the configuration includes.
 INCLUDED_BYTES = 1 << 20
