@@ -116,7 +116,7 @@ impl WorkflowError for ApplyError {
     }
 }
 
-/// What a workflow keeps on the hosts until it ends. It replaces the record of any other workflow.
+/// The content of the record that a workflow keeps on the hosts until it ends.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Recording {
     /// The arguments of the command that continues it.

@@ -16,7 +16,7 @@ const WORKFLOW: &str = "change.workflow";
 pub struct Admission {
     /// The reasons not to run it.
     pub refusals: Vec<Finding>,
-    /// What the user is told before the confirmation.
+    /// The warnings that are shown before the confirmation.
     pub warnings: Vec<Finding>,
 }
 
