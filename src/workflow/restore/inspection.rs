@@ -177,7 +177,9 @@ mod tests {
     #[test]
     fn a_copy_is_accepted_only_if_it_passes_the_checks() {
         let accept = |invalid: &str, query: &str, allow_invalid_databases| {
-            let text = format!(r#"{{"prepared": [], "invalid_databases": [{invalid}], "query": {query}}}"#);
+            let text = format!(
+                r#"{{"prepared": [], "subscriptions": [], "invalid_databases": [{invalid}], "query": {query}}}"#
+            );
             let checks = Checks {
                 query: None,
                 database: "shop".to_owned(),
