@@ -43,7 +43,7 @@ pub struct SiteSwitchover {
     pub findings: Vec<Finding>,
 }
 
-/// What a run knows about the source.
+/// The state of the site that this run demotes.
 #[derive(Default)]
 struct Progress {
     /// Whether it was configured as the active site at the last survey.
