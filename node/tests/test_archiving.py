@@ -237,12 +237,35 @@ class FormerLeader(Node):
 
     def test_no_status_file_disappears_under_pg_rewind(self):
         self.write(1)
-        (self.root / "pg_rewind").symlink_to("/bin/sh")
-        with subprocess.Popen([self.root / "pg_rewind", "-c", "read line", "-D", self.site.data], stdin=subprocess.PIPE):
+        unarchived.try_to_keep(self.site, [name(1)])
+        with self.rewinding(lambda: True):
+            rescue.archive_remaining(self.site)
             rescue.archive_remaining(self.site)
             self.assertEqual((self.archived(), spool.ready(self.site)), ({name(1): content(1)}, [name(1)]))
+            self.assertEqual(len(self.calls()), 1)
         rescue.archive_remaining(self.site)
         self.assertEqual(spool.ready(self.site), [])
+
+    def rewinding(self, is_running):
+        # A real process would also be seen by the tests that run beside this one.
+        found = {1: ["pg_rewind", f"--target-pgdata={self.site.data}/"]}
+        return mock.patch.object(spool, "processes", lambda program: found if program == "pg_rewind" and is_running() else {})
+
+    def write_history(self, text):
+        (self.wal / "00000002.history").write_text(text)
+        (self.wal / "archive_status/00000002.history.ready").touch()
+
+    def test_pg_wal_is_not_read_once_pg_rewind_has_started(self):
+        self.write(1)
+        self.write_history("1\t0/3000000\tno recovery target specified\n")
+        with self.rewinding(self.calls):
+            rescue.archive_remaining(self.site)
+        self.assertEqual((list(self.archived()), len(self.calls())), ([name(1)], 1))
+
+    def test_an_emptied_history_file_is_never_archived(self):
+        self.write_history("")
+        rescue.archive_remaining(self.site)
+        self.assertEqual(self.archived(), {})
 
     def test_an_overwritten_link_is_never_archived(self):
         self.write(1, 2)

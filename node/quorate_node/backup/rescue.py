@@ -37,7 +37,8 @@ def archive_remaining(site: Site, streamed_timeline: int | None = None) -> None:
     if streamed_timeline is not None:
         for name in copied:
             mark_done(site, name)
-    ready = [name for name in ready if name not in copied]
+    # pg_rewind rewrites pg_wal, so only the files that were kept before it are safe to read.
+    ready = [] if spool.is_rewinding() else [name for name in ready if name not in copied]
     if not ready and not unarchived.kept(site):
         return
     unarchived.try_to_keep(site, ready)
@@ -49,7 +50,7 @@ def archive_remaining(site: Site, streamed_timeline: int | None = None) -> None:
     # These are history files and backup labels, and segments for which there was no space.
     for name in ready:
         path = f"{site.data}/pg_wal/{name}"
-        if os.path.exists(spool.status_path(site, name, "ready")):
+        if os.path.exists(spool.status_path(site, name, "ready")) and not spool.is_rewinding():
             if os.path.exists(path):
                 archive(site, path)
             mark_done(site, name)
@@ -72,7 +73,8 @@ def archive(site: Site, path: str) -> bool:
     """Uploads one file. Returns False if it can never be archived, and raises OSError if a later attempt may succeed."""
     name = os.path.basename(path)
     with exclusive(site):
-        if not os.path.exists(path):
+        # pg_rewind empties a file before it copies it, and pgBackRest would replace an archived history file with the empty one.
+        if not os.path.exists(path) or not os.path.getsize(path):
             return False
         if unarchived.SEGMENT.fullmatch(name) and not unarchived.is_intact(site, path):
             print(f"WAL file {name} cannot be archived: it was overwritten, or belongs to another cluster", file=sys.stderr)
@@ -89,7 +91,7 @@ def archive(site: Site, path: str) -> bool:
 
 def mark_done(site: Site, name: str) -> None:
     # pg_rewind removes the file itself. If the file disappears first, it fails and leaves an unusable data directory.
-    if spool.is_rewinding(site):
+    if spool.is_rewinding():
         return
     with contextlib.suppress(FileNotFoundError):
         os.rename(spool.status_path(site, name, "ready"), spool.status_path(site, name, "done"))

@@ -126,9 +126,9 @@ def processes(program: str) -> dict[int, list[str]]:
     return found
 
 
-def is_rewinding(site: Site) -> bool:
-    """Returns whether pg_rewind works on the data directory."""
-    return any(site.data in arguments for arguments in processes("pg_rewind").values())
+def is_rewinding() -> bool:
+    """Returns whether this user runs pg_rewind. Its arguments can name the data directory in many ways, so they are not compared."""
+    return bool(processes("pg_rewind"))
 
 
 def uploaders(site: Site) -> list[int]:
