@@ -1,5 +1,6 @@
 //! Runs the real binary and looks at the hosts behind its back.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Seek as _, Write as _};
@@ -28,6 +29,11 @@ pub(crate) const INVENTORY_FILES: [&str; 2] = ["inventory.yml", "inventory.secre
 
 /// The file in a lab's directory that [`Lab::verb`] mounts over `/etc/hosts`, if it exists.
 const HOSTS_FILE: &str = "control-machine.hosts";
+
+thread_local! {
+    /// The result of this thread's last command. A wait that times out prints it.
+    static LAST_OUTPUT: RefCell<String> = const { RefCell::new(String::new()) };
+}
 
 /// Returns the program under test. `QUORATE_LAB_BINARY` names another one, to confirm that a test fails without a fix.
 pub(crate) fn binary() -> PathBuf {
@@ -101,7 +107,10 @@ impl Run {
         let began = Instant::now();
         let Output { status, stdout, stderr } = command.stdin(input).output().expect("the program starts");
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("output is UTF-8");
-        Self { code: status.code().unwrap_or(-1), out: text(stdout), err: text(stderr), took: began.elapsed() }
+        let run =
+            Self { code: status.code().unwrap_or(-1), out: text(stdout), err: text(stderr), took: began.elapsed() };
+        LAST_OUTPUT.set(format!("exit code {}\n--- stdout\n{}\n--- stderr\n{}", run.code, run.out, run.err));
+        run
     }
 
     /// Demands an exit code and returns the run.
@@ -377,7 +386,10 @@ pub(crate) fn until<T>(what: &str, check: impl FnMut() -> Option<T>) -> T {
 /// The same for a wait that takes minutes on an idle machine.
 #[track_caller]
 pub(crate) fn until_within<T>(deadline: Duration, what: &str, check: impl FnMut() -> Option<T>) -> T {
-    let Some(found) = poll(deadline, check) else { panic!("timed out after {deadline:?} waiting for: {what}") };
+    LAST_OUTPUT.take();
+    let Some(found) = poll(deadline, check) else {
+        panic!("timed out after {deadline:?} waiting for: {what}\nthe last command: {}", LAST_OUTPUT.take())
+    };
     found
 }
 
