@@ -131,7 +131,7 @@ pub(crate) fn lost(stage: &mut Stage) {
         stage.root(node, &format!("({lose}) >/dev/null 2>&1; true"));
     }
     until("no member reaches another", || {
-        stage.run(&["status"]).out.contains("0 of 3 etcd members are healthy").then_some(())
+        stage.run(&["status", "--json"]).out.contains("0 of 3 etcd members are healthy").then_some(())
     });
     stage.run(APPLY).exits(0);
     writer.since(mark).assert_uninterrupted();

@@ -301,15 +301,18 @@ pub(crate) fn reached(stage: &Stage, node: &str, ports: &[u16]) -> Vec<u16> {
 pub(crate) fn closed_ports(stage: &mut Stage) {
     let before = stage.remembered();
     assert_eq!(reached(stage, "db02", &OWN_PORTS), OWN_PORTS);
+    // Patroni and etcd close a connection that sends no request. PostgreSQL keeps it.
     let ask = format!(
-        "{{ read -r _; printf 'GET /health HTTP/1.0\\r\\n\\r\\n'; }} | exec timeout 900 openssl s_client -quiet -connect {}:8008 2>&1",
+        "{{ echo 'SELECT 1;'; read -r _; echo 'SELECT 6 * 7;'; }} | exec timeout 900 /usr/lib/postgresql/*/bin/psql -XAtq -h {} -U lab lab 2>&1",
         address("db02")
     );
-    let mut held = stage.beside("db01", &["bash", "-c", &ask]);
+    let password = format!("PGPASSWORD={}", stage.secret_of("role_lab"));
+    let mut held = stage.beside("db01", &[&password, "bash", "-c", &ask]);
     let mut held = held.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("a client");
     let mut said = BufReader::new(held.stdout.take().expect("a pipe"));
     let mut text = String::new();
-    said.read_line(&mut text).expect("it names the certificate");
+    said.read_line(&mut text).expect("the first result");
+    assert_eq!(text, "1\n");
 
     stage.set("firewall", json!("close"));
     let plan = stage.run(&["plan"]).exits(0);
@@ -320,7 +323,7 @@ pub(crate) fn closed_ports(stage: &mut Stage) {
     }
     held.stdin.take().expect("a pipe").write_all(b"go on\n").expect("it is there");
     said.read_to_string(&mut text).expect("an answer");
-    assert!(text.contains("HTTP/1.0 200"), "a connection that was open: {text}");
+    assert_eq!(text, "1\n42\n", "a connection that was open");
     assert!(held.wait().expect("it ends").success());
     let found = stage.run(&["verify"]).exits(0).out;
     assert!(found.contains("ok    firewall.closed"), "{found}");
