@@ -25,6 +25,8 @@ pub(crate) fn scenario(stage: &mut Stage, durability: &str) {
     let (_workload, writer) = (Workload::start(stage), stage.writer());
     Subscriber::declare(stage);
     stage.run(APPLY).exits(0);
+    // A VIP move would end the subscriber's first connection. If that lasts less than a second, `verify` warns about skipped changes.
+    stage.leader_with_vip();
     let subscriber = Subscriber::start(stage);
     let _throttle = Throttle::start(stage, 5);
     for (name, happen) in EVENTS {
