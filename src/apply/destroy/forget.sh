@@ -13,4 +13,6 @@ if [ -d "$memory" ]; then
     fi
     flush "${memory%/*}/"
 fi
+# The services write these marks as they stop, which is after the plan has listed the host's files.
+for mark in /run/quorate-* /run/postgresql/quorate-*; do [ ! -f "$mark" ] || rm -f -- "$mark"; done
 rm -rf /run/quorate
