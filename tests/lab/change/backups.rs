@@ -204,7 +204,7 @@ pub(crate) fn a_full_disk(stage: &mut Stage) {
 pub(crate) fn archiving_was_off(stage: &mut Stage) {
     let _pause = stage.safety().pause();
     with_backups(stage);
-    let backups = |stage: &Stage| stage.run(&["backup", "list"]).out.lines().count();
+    let backups = |stage: &Stage| stage.run(&["backup", "list", "--json"]).records("backup").len();
     let now = |stage: &Stage| stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
     stage.run(&["backup", "now"]).exits(0);
     let (before, whole) = (backups(stage), now(stage));
