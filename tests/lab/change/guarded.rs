@@ -301,7 +301,7 @@ pub(crate) fn reached(stage: &Stage, node: &str, ports: &[u16]) -> Vec<u16> {
 pub(crate) fn closed_ports(stage: &mut Stage) {
     let before = stage.remembered();
     assert_eq!(reached(stage, "db02", &OWN_PORTS), OWN_PORTS);
-    // Patroni and etcd close a connection that sends no request. PostgreSQL keeps it.
+    // Patroni closes a connection that sends no request. PostgreSQL keeps an idle session.
     let ask = format!(
         "{{ echo 'SELECT 1;'; read -r _; echo 'SELECT 6 * 7;'; }} | exec timeout 900 /usr/lib/postgresql/*/bin/psql -XAtq -h {} -U lab lab 2>&1",
         address("db02")
