@@ -68,7 +68,9 @@ const UPGRADES: &[Row] = &[
     Row {
         name: "patroni 4.1.4 → 4.1.6",
         change: |stage| stage.set("patroni.version", Value::Null),
-        plan: "patroni/pause-restart@cluster",
+        // The newer Patroni has timeouts of its own, so the guard of its API is removed.
+        plan: "patroni/pause-restart@cluster host/remove@all",
+        order: &[("patroni/pause-restart@cluster", "host/remove@all")],
         restarted: "patroni@all",
         proof: |stage| {
             let (_, cluster) = stage.patroni("db01", "GET", "/cluster", None);
