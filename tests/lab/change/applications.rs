@@ -176,7 +176,7 @@ pub(crate) fn rotation_with_broken_replication(stage: &mut Stage) {
     stage.sql(stage.leader(), "SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
     let found = until("the replicas are reported", || {
         let out = stage.run(&["verify"]).out;
-        out.contains("WARN  patroni.replicas").then_some(out)
+        out.contains("also causes patroni.replicas").then_some(out)
     });
     assert!(!found.contains("reinit") && found.contains("to repair the role"), "{found}");
     stage.secret("replication", "a-rotated-replication-password");
