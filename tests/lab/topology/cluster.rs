@@ -35,17 +35,12 @@ impl Cluster {
     /// Boots one host for each item of `shape`, and writes the inventory. An item lists the node's roles; an empty list leaves the
     /// default. `options` go to `lab up`.
     pub(crate) fn boot(name: &str, shape: &[&[&str]], options: &[&str]) -> Self {
-        let mut cluster =
-            Self::without_cluster(Lab::fresh(name, &[&["--nodes", &shape.len().to_string()], options].concat()));
-        for (node, roles) in cluster.nodes().iter().zip(shape).filter(|(_, roles)| !roles.is_empty()) {
-            cluster.set_roles(node, roles);
-        }
-        cluster
+        Self::without_cluster(Lab::fresh(name, &[&["--nodes", &shape.len().to_string()], options].concat()), shape)
     }
 
     /// Boots three hosts that have the packages but no cluster, and writes the inventory.
     pub(crate) fn vacated(name: &str) -> Self {
-        Self::without_cluster(Base::Vacated.copy(name))
+        Self::without_cluster(Base::Vacated.copy(name), &[])
     }
 
     /// Boots a copy of the installed default cluster.
@@ -62,8 +57,11 @@ impl Cluster {
         }
     }
 
-    fn without_cluster(lab: Lab) -> Self {
+    fn without_cluster(lab: Lab, shape: &[&[&str]]) -> Self {
         let mut cluster = Self::of(lab);
+        for (node, roles) in cluster.nodes().iter().zip(shape).filter(|(_, roles)| !roles.is_empty()) {
+            cluster.set_roles(node, roles);
+        }
         cluster.inventory["postgresql"]["roles"] = json!([{"name": "app"}]);
         cluster.inventory["postgresql"]["databases"] = json!([{"name": "app", "owner": "app"}]);
         cluster.set("timings", json!({"preset": "fast"}));
