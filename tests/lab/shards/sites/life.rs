@@ -8,6 +8,7 @@ use super::{OSAKA, TOKYO, assert_roles, text};
 use crate::change::stage::Stage;
 use crate::change::table::APPLY;
 use crate::harness::{Run, VERIFY, until};
+use crate::topology::storage::MOUNT;
 
 /// A standby needs limits that are at least as high as those of its primary.
 pub(super) fn limits(stage: &mut Stage) {
@@ -25,6 +26,7 @@ pub(super) fn limits(stage: &mut Stage) {
 /// The standby site follows a leader that was added after it, and no longer knows that node once it is removed.
 pub(super) fn added_and_removed_node(stage: &mut Stage) {
     let (nodes, node) = (stage.get("nodes"), stage.lab().add(&[]));
+    stage.lab().root(&node, MOUNT).exits(0);
     let address = stage.lab().host_field(&node, "address");
     let mut grown = nodes.as_array().expect("a list").clone();
     grown.push(json!({"name": node, "address": address, "roles": ["postgresql"]}));
