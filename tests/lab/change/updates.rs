@@ -6,7 +6,7 @@ use super::held::Held;
 use super::processes::Processes;
 use super::stage::{Stage, VIP};
 use crate::base::Base;
-use crate::harness::until;
+use crate::harness::{fed, until};
 
 /// Restarts systemd-networkd, makes it configure the interface again, and waits until it has finished each time.
 const RESTART_NETWORK: &str = "wait='/lib/systemd/systemd-networkd-wait-online -i eth0 --timeout 300'
@@ -56,20 +56,14 @@ pub(crate) fn network_restart(stage: &mut Stage) {
 
 /// HAProxy's state file gets the `SELinux` label of HAProxy's own files. Without a policy, the kernel stores a label like any attribute.
 pub(crate) fn state_file_label(stage: &mut Stage) {
-    let read = |module: &str| {
-        std::fs::read_to_string(format!("{}/node/quorate_node/{module}.py", env!("CARGO_MANIFEST_DIR"))).unwrap()
-    };
-    let modules =
-        ["haproxy", "haproxy_control", "network", "rest"].map(|name| (format!("quorate_node.{name}"), read(name)));
-    let (loader, modules) = (read("loader"), json!(modules));
     let label = "system_u:object_r:haproxy_var_run_t:s0";
     let program = format!(
-        "{loader}\nsys.meta_path.insert(0, Loader(dict({modules}, quorate_node='')))\n\
-         import os\nfrom quorate_node.haproxy_control import PID_FILE, STATE_FILE, save_state\n\
+        "{}import os\nfrom quorate_node.haproxy_control import PID_FILE, STATE_FILE, save_state\n\
          os.setxattr(PID_FILE, 'security.selinux', b'{label}')\nsave_state()\n\
-         print(os.getxattr(STATE_FILE, 'security.selinux').decode())\nos.unlink(STATE_FILE)\n"
+         print(os.getxattr(STATE_FILE, 'security.selinux').decode())\nos.unlink(STATE_FILE)\n",
+        *quorate::protocol::program::TEXT
     );
-    let output = crate::harness::Run::of(&mut stage.inside("db01", &["python3", "-c", &program])).exits(0);
+    let output = fed(&mut stage.inside("db01", &["python3", "-"]), &program).exits(0);
     assert_eq!(output.out.trim(), label);
 }
 
