@@ -10,6 +10,8 @@ from . import process, rest
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from .messages import HttpReply, RejoinFailure
 
 # Prints the last two results of a rewind or a copy since Patroni started, newest first. grep ends the search, because the log can be large.
@@ -20,6 +22,9 @@ true
 """
 
 PRIMARY_ROLES = ("primary", "master")
+
+# These releases do not report `replication_state`. Debian 12 packages one of them.
+WITHOUT_REPLICATION_STATE = ("3.0.0", "3.0.1", "3.0.2", "3.0.3")
 
 
 class Patroni:
@@ -35,6 +40,20 @@ class Patroni:
 def is_installed() -> bool:
     """Returns whether this host has Patroni, from a package or from a build."""
     return any(map(os.path.exists, ("/usr/local/bin/patroni", "/usr/bin/patroni"))) or bool(glob.glob("/opt/quorate/patroni-*/bin/python3"))
+
+
+def with_replication_state(status: HttpReply, port: Callable[[], int], seconds: int) -> HttpReply:
+    """Completes the response of this host's Patroni to `GET /patroni`, if its release does not say whether a replica streams."""
+    try:
+        member = json.loads(status["text"])
+        if member["patroni"]["version"] not in WITHOUT_REPLICATION_STATE or member["state"] != "running" or member["role"] in PRIMARY_ROLES:
+            return status
+        from .postgresql import Postgresql
+
+        receiver = Postgresql(port(), seconds, seconds).query("SELECT status FROM pg_stat_wal_receiver")
+    except (OSError, ValueError, LookupError, TypeError):  # The response has no status, or PostgreSQL has just stopped.
+        return status
+    return {**status, "text": json.dumps({**member, "replication_state": receiver})} if receiver == "streaming" else status
 
 
 def is_primary_or_streaming(status: HttpReply) -> bool:

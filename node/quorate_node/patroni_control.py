@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 
-from . import network, process, rest, systemd
+from . import network, patroni, process, rest, systemd
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -118,7 +118,7 @@ def schedule_resume(request: PatroniRequest, operation: ScheduleResume) -> None:
     with zipfile.ZipFile(f"{program}.new", "w") as archive:
         archive.writestr("__main__.py", f"from quorate_node.patroni_control import resume\nresume({request!r}, {operation!r})\n")
         archive.writestr("quorate_node/__init__.py", "")
-        for module in ("network", "patroni_child", "patroni_control", "process", "rest", "systemd"):
+        for module in ("network", "patroni", "patroni_child", "patroni_control", "postgresql", "process", "rest", "systemd"):
             archive.writestr(f"quorate_node/{module}.py", source(module))
     # An earlier timer keeps running if the new program cannot be written, for example on a full disk.
     stop_resume_timer()
@@ -127,10 +127,11 @@ def schedule_resume(request: PatroniRequest, operation: ScheduleResume) -> None:
     systemd.start_timer(PAUSE_UNIT, operation["after_seconds"], [*options, sys.executable, "-I", "-S", "-B", program])
 
 
-def member_status(url: str, seconds: int) -> dict[str, object] | None:
-    """Returns the status of a Patroni member, or None if it does not respond."""
+def member_status(url: str, seconds: int, local_port: int = 0) -> dict[str, object] | None:
+    """Returns the status of a Patroni member, or None if it does not respond. `local_port` is that of PostgreSQL, for this host's member."""
     try:
-        status = json.loads(rest.request("GET", f"{url}/patroni", None, seconds)["text"])
+        reply = rest.request("GET", f"{url}/patroni", None, seconds)
+        status = json.loads((patroni.with_replication_state(reply, lambda: local_port, seconds) if local_port else reply)["text"])
     except (OSError, ValueError):
         return None
     return status if isinstance(status, dict) else None
@@ -161,7 +162,7 @@ def has_unmanaged_primary(request: PatroniRequest, operation: ScheduleResume) ->
     if port_state(host, api_port, seconds) != "unknown":
         return True
     # Outside maintenance mode, this replica may be streaming from a new leader.
-    own = member_status(request["url"], seconds) or {}
+    own = member_status(request["url"], seconds, operation["postgresql_port"]) or {}
     return own.get("pause") is True and own.get("replication_state") == "streaming"
 
 

@@ -106,6 +106,14 @@ def tcp_retries() -> int:
         return int(file.read())
 
 
+def postgresql_port() -> int:
+    """Returns the port of the server that Patroni runs, which is the fourth line of its lock file."""
+    from .backup.site import configured_directory
+
+    with open(f"{configured_directory('data_dir')}/postmaster.pid", "rb") as lock:
+        return int(lock.read(8192).split(b"\n")[3])
+
+
 class Probe:
     """One run of the queries."""
 
@@ -126,6 +134,7 @@ class Probe:
         except OSError:
             self.results["patroni_blocked"] = {"ok": network.is_blocked(*network.split_address(client.url.split("/")[2]))}
             raise
+        status = patroni.with_replication_state(status, postgresql_port, self.seconds)
         if not patroni.is_primary_or_streaming(status):
             rejoin: Rejoin = {"rewinding": patroni.is_rewinding()}
             self.results["rejoin"] = {"ok": rejoin}

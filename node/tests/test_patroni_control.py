@@ -6,7 +6,7 @@ import os
 import socket
 import types
 
-from quorate_node import network, patroni_control, serve
+from quorate_node import network, patroni_control, postgresql, serve
 
 from .support import PATIENCE, TestCase, http_response
 
@@ -84,6 +84,14 @@ class Resume(TestCase):
             ('{"replication_state": "streaming"}', True),
         ]:
             self.assertEqual(self.resumes_after_timeout(self.full_listen_queue(), status), resumes, status)
+
+    def test_postgresql_says_whether_a_replica_of_patroni_3_0_streams(self):
+        status = '{"pause": true, "state": "running", "role": "replica", "patroni": {"version": "3.0.2"}}'
+        self.patch(postgresql, "AS_POSTGRES", [])
+        for receiver, resumes in [("streaming", False), ("", True)]:
+            psql = self.program("psql", f"echo {receiver}")
+            self.patch(postgresql, "psql_path", lambda psql=psql: psql)
+            self.assertEqual(self.resumes_after_timeout(self.full_listen_queue(), status), resumes, receiver)
 
     def test_the_earlier_timer_stays_if_the_new_program_cannot_be_written(self):
         os.mkdir(f"{self.marker}/resume.zip.new")

@@ -11,6 +11,7 @@ import types
 from unittest import mock
 
 from quorate_node import etcd, etcd_control, messages, patroni, postgresql, probe, serve
+from quorate_node.backup import site
 from quorate_node.haproxy import Haproxy
 
 from .support import PATIENCE, TestCase, http_response
@@ -143,6 +144,20 @@ class ProbeTest(TestCase):
         path = self.program("psql", f"input=$(cat)\n{script}")
         self.program("setpriv", 'shift 3; exec "$@"')
         self.patch(postgresql, "psql_path", lambda: path)
+
+    def test_postgresql_says_whether_a_replica_of_patroni_3_0_streams(self):
+        self.patch(site, "PATRONI_CONFIGURATION", self.write("patroni.yml", f"postgresql:\n  data_dir: {self.directory}\n"))
+        self.write("postmaster.pid", f"100\n{self.directory}\n1700000000\n5444\n")
+        for version, psql, state in [
+            ("3.0.2", '[ "$PGPORT" = 5444 ] && echo streaming', "streaming"),
+            ("3.0.2", "echo starting", None),
+            ("3.0.2", "exit 2", None),
+            ("3.0.4", "echo streaming", None),
+        ]:
+            self.psql(psql)
+            api = self.server(http_response(json.dumps({"state": "running", "role": "replica", "patroni": {"version": version}})))
+            results = probe.collect({**self.request, "patroni_url": f"http://{api.address}"})
+            self.assertEqual(json.loads(results["patroni"]["ok"]["text"]).get("replication_state"), state, (version, psql))
 
     def test_healthy_services_answer_every_basic_query(self):
         results = probe.collect(self.request)
