@@ -48,12 +48,17 @@ def with_replication_state(status: HttpReply, port: Callable[[], int], seconds: 
         member = json.loads(status["text"])
         if member["patroni"]["version"] not in WITHOUT_REPLICATION_STATE or member["state"] != "running" or member["role"] in PRIMARY_ROLES:
             return status
-        from .postgresql import Postgresql
-
-        receiver = Postgresql(port(), seconds, seconds).query("SELECT status FROM pg_stat_wal_receiver")
-    except (OSError, ValueError, LookupError, TypeError):  # The response has no status, or PostgreSQL has just stopped.
+    except (ValueError, LookupError, TypeError):  # The response has no status.
         return status
-    return {**status, "text": json.dumps({**member, "replication_state": receiver})} if receiver == "streaming" else status
+    from .postgresql import Postgresql
+
+    try:
+        if Postgresql(port(), seconds, seconds).execute("SELECT status FROM pg_stat_wal_receiver").strip() == "streaming":
+            member["replication_state"] = "streaming"
+    except (OSError, ValueError, IndexError):
+        # Patroni reports the same state if its own query fails.
+        member["state"] = "unknown"
+    return {**status, "text": json.dumps(member)}
 
 
 def is_primary_or_streaming(status: HttpReply) -> bool:

@@ -163,7 +163,8 @@ def has_unmanaged_primary(request: PatroniRequest, operation: ScheduleResume) ->
         return True
     # Outside maintenance mode, this replica may be streaming from a new leader.
     own = member_status(request["url"], seconds, operation["postgresql_port"]) or {}
-    return own.get("pause") is True and own.get("replication_state") == "streaming"
+    may_stream = own.get("replication_state") == "streaming" or own.get("state") == "unknown"
+    return own.get("pause") is True and may_stream
 
 
 def resume(request: PatroniRequest, operation: ScheduleResume) -> None:

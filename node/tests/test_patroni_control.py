@@ -88,10 +88,10 @@ class Resume(TestCase):
     def test_postgresql_says_whether_a_replica_of_patroni_3_0_streams(self):
         status = '{"pause": true, "state": "running", "role": "replica", "patroni": {"version": "3.0.2"}}'
         self.patch(postgresql, "AS_POSTGRES", [])
-        for receiver, resumes in [("streaming", False), ("", True)]:
-            psql = self.program("psql", f"echo {receiver}")
+        for script, resumes in [("echo streaming", False), ("exit 2", False), ("echo", True)]:
+            psql = self.program("psql", script)
             self.patch(postgresql, "psql_path", lambda psql=psql: psql)
-            self.assertEqual(self.resumes_after_timeout(self.full_listen_queue(), status), resumes, receiver)
+            self.assertEqual(self.resumes_after_timeout(self.full_listen_queue(), status), resumes, script)
 
     def test_the_earlier_timer_stays_if_the_new_program_cannot_be_written(self):
         os.mkdir(f"{self.marker}/resume.zip.new")

@@ -150,14 +150,15 @@ class ProbeTest(TestCase):
         self.write("postmaster.pid", f"100\n{self.directory}\n1700000000\n5444\n")
         for version, psql, state in [
             ("3.0.2", '[ "$PGPORT" = 5444 ] && echo streaming', "streaming"),
-            ("3.0.2", "echo starting", None),
-            ("3.0.2", "exit 2", None),
-            ("3.0.4", "echo streaming", None),
+            ("3.0.2", "echo starting", "running"),
+            ("3.0.2", "exit 2", "unknown"),
+            ("3.0.4", "echo streaming", "running"),
         ]:
             self.psql(psql)
             api = self.server(http_response(json.dumps({"state": "running", "role": "replica", "patroni": {"version": version}})))
             results = probe.collect({**self.request, "patroni_url": f"http://{api.address}"})
-            self.assertEqual(json.loads(results["patroni"]["ok"]["text"]).get("replication_state"), state, (version, psql))
+            member = json.loads(results["patroni"]["ok"]["text"])
+            self.assertEqual(member.get("replication_state", member["state"]), state, (version, psql))
 
     def test_healthy_services_answer_every_basic_query(self):
         results = probe.collect(self.request)
