@@ -15,9 +15,10 @@ if TYPE_CHECKING:
     from .messages import HttpReply, RejoinFailure
 
 # Prints the last two results of a rewind or a copy since Patroni started, newest first. grep ends the search, because the log can be large.
+# Older releases of Patroni write "healty".
 REJOIN_LOG = """
 timeout 2 journalctl -q -r -o cat "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value patroni)" | grep -a -m 2 -E \
-'^(.* stderr=)?pg_(rewind|basebackup): (error|fatal): | (Failed to rewind from healthy|pg_rewind exit code=0|replica has been created)'
+'^(.* stderr=)?pg_(rewind|basebackup): (error|fatal): | (Failed to rewind from health?y|pg_rewind exit code=0|replica has been created)'
 true
 """
 

@@ -160,6 +160,12 @@ class ProbeTest(TestCase):
             member = json.loads(results["patroni"]["ok"]["text"])
             self.assertEqual(member.get("replication_state", member["state"]), state, (version, psql))
 
+    def test_a_failed_rewind_is_found_in_both_spellings(self):
+        self.program("systemctl", "echo invocation")
+        for word in ("healthy", "healty"):
+            self.program("journalctl", f"echo '10:00 ERROR: Failed to rewind from {word} primary: db01'; echo 'pg_rewind: error: no WAL'")
+            self.assertEqual(patroni.rejoin_failure(), {"rewind": "no WAL"}, word)
+
     def test_healthy_services_answer_every_basic_query(self):
         results = probe.collect(self.request)
         self.assertEqual({name: result for name, result in results.items() if "ok" not in result}, {})
