@@ -113,7 +113,7 @@ class StoppedData(unittest.TestCase):
 
 
 class Recovery(unittest.TestCase):
-    def await_primary(self, state, polls):
+    def await_primary(self, state, polls, role="primary"):
         """The only member has `state` for this number of polls, and is then the primary. Each reading of the clock takes 10 s."""
         member = {"name": "db01", "api_url": "db01/patroni", "role": "leader"}
         states = itertools.chain(itertools.repeat(state, polls), itertools.repeat("running"))
@@ -122,7 +122,7 @@ class Recovery(unittest.TestCase):
             if url.endswith("/cluster"):
                 member["state"] = next(states)
                 return {"members": [member]}
-            return {"role": "primary", "state": member["state"]}
+            return {"role": role, "state": member["state"]}
 
         with contextlib.ExitStack() as stack:
             stack.enter_context(mock.patch.object(members, "get", get))
@@ -134,6 +134,10 @@ class Recovery(unittest.TestCase):
         self.assertEqual(self.await_primary("starting", 50), "db01")
         self.assertRaises(Refusal, self.await_primary, "stopped", 50)
         self.assertRaises(Refusal, self.await_primary, "starting", 500)
+
+    def test_patroni_3_calls_the_promoted_server_master(self):
+        self.assertEqual(self.await_primary("starting", 1, "master"), "db01")
+        self.assertRaises(Refusal, self.await_primary, "starting", 1, "standby_leader")
 
     def test_a_standby_leader_is_checked_for_a_rewind_unless_it_streams(self):
         leader = {"role": "standby_leader", "state": "stopped"}

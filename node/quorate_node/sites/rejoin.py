@@ -128,7 +128,7 @@ def perform(step: Step) -> object:
     if kind == "reactivate":
         steps.skip_timelines(steps.SKIPPED_BY_FENCED_SITE)
         unfence()
-        return steps.await_primary(step["patroni"]["url"], "standby_leader")
+        return steps.await_primary(step["patroni"]["url"], ("standby_leader",))
     if kind == "edit_configuration":
         edit_configuration(step["patch"])
     elif kind == "fence":

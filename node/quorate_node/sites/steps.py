@@ -13,7 +13,7 @@ from ..backup.restore.privileges import as_postgres
 from ..backup.site import Installation, Site, configured_directory
 from ..backup.sql import Server, control_data
 from ..backup.texts import Refusal
-from ..patroni import is_rewinding
+from ..patroni import PRIMARY_ROLES, is_rewinding
 from . import archive, lost_slots, members
 
 TYPE_CHECKING = False
@@ -99,17 +99,17 @@ def catch_up(patroni: LocalPatroni, lsn: int) -> None:
         time.sleep(POLL_SECONDS)
 
 
-def await_primary(url: str, role: str = "primary") -> str:
-    """Returns the member that holds the leader lock, once it runs in this role. Another one than this node may have the lock."""
+def await_primary(url: str, roles: tuple[str, ...] = PRIMARY_ROLES) -> str:
+    """Returns the member that holds the leader lock, once it runs in one of these roles. Another one than this node may have the lock."""
     began = time.monotonic()
     highest, deadline = 0, began + PATRONI_SECONDS
     while time.monotonic() < deadline:
         listed = (members.get(f"{url}/cluster", 5) or {}).get("members", [])
         if any(member.get("state") == "starting" for member in listed) or is_rewinding():
             deadline = max(deadline, min(time.monotonic(), began + RECOVERY_SECONDS) + PATRONI_SECONDS)
-        for leader in (member for member in listed if member["role"] in ("leader", role)):
+        for leader in (member for member in listed if member["role"] in ("leader", *roles)):
             own = status(leader["api_url"].removesuffix("/patroni"))
-            if own.get("role") == role and own.get("state") == "running":
+            if own.get("role") in roles and own.get("state") == "running":
                 return str(leader["name"])
             if replayed(own) > highest:
                 highest, deadline = replayed(own), time.monotonic() + PATRONI_SECONDS
