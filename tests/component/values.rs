@@ -277,6 +277,16 @@ fn durability_becomes_patronis_switches() {
     assert!(matches!(error, RenderError::TooOld { .. }), "{error}");
 }
 
+#[test]
+fn a_migration_requires_patroni_3_2() {
+    let mut cluster = common::cluster_with("migrate: {source: [192.168.13.60], data_dir: /srv/old}");
+    cluster.patroni.version = Some(Version::new(3, 2, 2));
+    render(&cluster, &common::secrets(&cluster)).unwrap();
+    cluster.patroni.version = Some(Version::new(3, 0, 2));
+    let error = render(&cluster, &common::secrets(&cluster)).unwrap_err();
+    assert!(error.to_string().contains("`migrate` requires Patroni 3.2"), "{error}");
+}
+
 /// A crashed leader still has the commits that an asynchronous failover would lose.
 #[test]
 fn a_crashed_leader_gets_time_where_a_failover_may_lose_commits() {

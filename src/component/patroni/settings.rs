@@ -67,6 +67,7 @@ pub fn dcs(inputs: Inputs) -> Result<serde_json::Value, RenderError> {
     if nodes.iter().any(|node| node.version(Daemon::Patroni) < STOP_HOOK_SINCE) {
         settings["primary_stop_timeout"] = 120.into();
     }
+    super::site::check_migration(inputs)?;
     super::site::add_settings(inputs, &mut settings)?;
     Ok(settings)
 }

@@ -31,6 +31,22 @@ const FEEDBACK: &str = "hot_standby_feedback";
 /// Earlier releases demote a site with an immediate shutdown, which can lose commits.
 const OLDEST_PATRONI: Version = Version::new(4, 1, 0);
 
+/// Earlier releases apply `synchronous_mode` to a standby cluster, which then allows no switchover. With 3.0.2, a failover of the source
+/// can also replace the configuration of the standby leader.
+const OLDEST_FOR_MIGRATION: Version = Version::new(3, 2, 0);
+
+/// Refuses a release of Patroni that cannot follow the source of a migration.
+pub(super) fn check_migration(inputs: Inputs) -> Result<(), RenderError> {
+    if inputs.cluster.migrate.is_none() {
+        return Ok(());
+    }
+    let nodes = inputs.running(ComponentName::Patroni)?;
+    nodes.iter().find(|node| node.version(Daemon::Patroni) < OLDEST_FOR_MIGRATION).map_or(Ok(()), |node| {
+        let reason = msg!("`migrate` requires Patroni 3.2 or later; change `patroni.version` or `patroni.install`");
+        Err(RenderError::TooOld { node: node.node.name.clone(), reason })
+    })
+}
+
 /// Adds the keys of an active site to the dynamic configuration.
 pub(super) fn add_settings(inputs: Inputs, settings: &mut Value) -> Result<(), RenderError> {
     let cluster = inputs.cluster;
