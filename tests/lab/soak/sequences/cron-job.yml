@@ -11,4 +11,4 @@ steps:
   - {do: cut, node: former}
   - {do: wait, seconds: 45}
   - {do: recover}
-  - {do: shell, node: former, script: "journalctl -u patroni | grep -A 9 'Forcing an immediate shutdown' | grep 'pg_cron launcher'"}
+  - {do: shell, node: former, script: "journalctl -u patroni | sed -n '/Forcing an immediate shutdown/,$p' | grep 'postgres: lab: pg_cron launcher'"}
