@@ -128,7 +128,7 @@ def schedule_resume(request: PatroniRequest, operation: ScheduleResume) -> None:
 
 
 def member_status(url: str, seconds: int, local_port: int = 0) -> dict[str, object] | None:
-    """Returns the status of a Patroni member, or None if it does not respond. `local_port` is that of PostgreSQL, for this host's member."""
+    """Returns the status of a Patroni member, or None if it does not respond. This host's member also needs PostgreSQL's port."""
     try:
         reply = rest.request("GET", f"{url}/patroni", None, seconds)
         status = json.loads((patroni.with_replication_state(reply, lambda: local_port, seconds) if local_port else reply)["text"])
