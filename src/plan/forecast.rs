@@ -57,7 +57,7 @@ impl Transaction {
         Self { problem: Some(problem), ..Self::default() }
     }
 
-    /// Reads the output of [`PackageManager::forecast_script`](platform::Platform::forecast_script).
+    /// Reads the output of `PackageManager::forecast_script`.
     pub fn parse(output: &str) -> Self {
         let lines = |kind: &'static str| output.lines().filter_map(move |line| line.strip_prefix(kind));
         if !output.lines().any(|line| line == "done") {

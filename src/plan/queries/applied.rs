@@ -20,7 +20,7 @@ pub struct Applied {
     pub sums: BTreeMap<String, String>,
     /// Patroni's settings in the DCS, as we wanted them.
     pub settings: Value,
-    /// Marks of roles and databases: see [`role_mark`].
+    /// Marks of roles and databases: see `role_mark`.
     pub roles: BTreeMap<String, String>,
     /// The salt of the role marks.
     pub salt: String,
