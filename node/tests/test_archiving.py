@@ -262,6 +262,26 @@ class FormerLeader(Node):
             rescue.archive_remaining(self.site)
         self.assertEqual((list(self.archived()), len(self.calls())), ([name(1)], 1))
 
+    def test_a_link_that_pg_rewind_empties_is_archived_after_the_rewind(self):
+        self.write(1)
+        unarchived.keep(self.site, [name(1)])
+        (self.wal / name(1)).write_bytes(b"")
+        with self.rewinding(lambda: True):
+            rescue.archive_remaining(self.site)
+        self.assertEqual((self.archived(), len(self.kept())), ({}, 1))
+        (self.wal / name(1)).write_bytes(content(1))
+        (self.wal / f"archive_status/{name(1)}.ready").unlink()
+        rescue.archive_remaining(self.site)
+        self.assertEqual((self.archived(), self.kept()), ({name(1): content(1)}, []))
+
+    def test_a_link_that_a_failed_rewind_left_empty_is_reported(self):
+        self.write(1, status="done")
+        unarchived.keep(self.site, [name(1)])
+        (self.wal / name(1)).write_bytes(b"")
+        rescue.archive_remaining(self.site)
+        self.assertEqual((self.archived(), self.kept()), ({}, []))
+        self.assertIn(f"{name(1)} cannot be archived", self.errors.getvalue())
+
     def test_an_emptied_history_file_is_never_archived(self):
         self.write_history("")
         rescue.archive_remaining(self.site)

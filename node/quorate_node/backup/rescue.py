@@ -37,7 +37,7 @@ def archive_remaining(site: Site, streamed_timeline: int | None = None) -> None:
     if streamed_timeline is not None:
         for name in copied:
             mark_done(site, name)
-    # pg_rewind rewrites pg_wal, so only the files that were kept before it are safe to read.
+    # pg_rewind rewrites pg_wal, so only the copies that were made before it are safe to read.
     ready = [] if spool.is_rewinding() else [name for name in ready if name not in copied]
     if not ready and not unarchived.kept(site):
         return
@@ -63,21 +63,34 @@ def archive_kept(site: Site) -> None:
     for path in unarchived.kept(site):
         unarchived.separate(site, path, 0)
         # Another process may have archived or released it meanwhile.
-        if os.path.exists(path):
-            if archive(site, path):
-                mark_done(site, os.path.basename(path))
-            unarchived.release(site, [path])
+        if not os.path.exists(path) or is_being_rewritten(path):
+            continue
+        if archive(site, path):
+            mark_done(site, os.path.basename(path))
+        elif is_being_rewritten(path):
+            continue
+        unarchived.release(site, [path])
+
+
+def is_being_rewritten(path: str) -> bool:
+    """Returns whether a kept segment is still a hard link while pg_rewind runs, which empties it and then copies the leader's content."""
+    try:
+        return os.stat(path).st_nlink > 1 and spool.is_rewinding()
+    except FileNotFoundError:
+        return False
 
 
 def archive(site: Site, path: str) -> bool:
     """Uploads one file. Returns False if it can never be archived, and raises OSError if a later attempt may succeed."""
     name = os.path.basename(path)
     with exclusive(site):
-        # pg_rewind empties a file before it copies it, and pgBackRest would replace an archived history file with the empty one.
-        if not os.path.exists(path) or not os.path.getsize(path):
+        if not os.path.exists(path):
             return False
         if unarchived.SEGMENT.fullmatch(name) and not unarchived.is_intact(site, path):
             print(f"WAL file {name} cannot be archived: it was overwritten, or belongs to another cluster", file=sys.stderr)
+            return False
+        # pg_rewind empties a file before it copies it, and pgBackRest would replace an archived history file with the empty one.
+        if not os.path.getsize(path):
             return False
         try:
             pgbackrest.run(site, "--no-archive-async", "--reset-archive-push-queue-max", "archive-push", path, seconds=UPLOAD_LIMIT)
