@@ -148,8 +148,11 @@ def port_state(host: str, port: int, seconds: int) -> Literal["open", "closed", 
     return "open"
 
 
-def has_unmanaged_primary(request: PatroniRequest, operation: ScheduleResume) -> bool:
-    """Returns whether the leader's PostgreSQL is running while its Patroni is down or has yet to acquire the leader lock."""
+def has_unmanaged_primary(request: PatroniRequest, operation: ScheduleResume) -> bool | None:
+    """Returns whether the leader's PostgreSQL is running while its Patroni is down or has yet to acquire the leader lock.
+
+    Returns None if the leader's host is silent and this replica cannot tell whether it streams.
+    """
     seconds = request["seconds"]
     leader = member_status(operation["leader_url"], seconds)
     if leader is not None and (leader.get("role") == "replica" or not leader.get("cluster_unlocked")):
@@ -161,21 +164,30 @@ def has_unmanaged_primary(request: PatroniRequest, operation: ScheduleResume) ->
     # A host that is up would refuse the connection if PostgreSQL had stopped.
     if port_state(host, api_port, seconds) != "unknown":
         return True
+    own = member_status(request["url"], seconds, operation["postgresql_port"])
+    if own is None:
+        return None
     # Outside maintenance mode, this replica may be streaming from a new leader.
-    own = member_status(request["url"], seconds, operation["postgresql_port"]) or {}
-    may_stream = own.get("replication_state") == "streaming" or own.get("state") == "unknown"
-    return own.get("pause") is True and may_stream
+    if own.get("pause") is not True:
+        return False
+    return None if own.get("state") == "unknown" else own.get("replication_state") == "streaming"
 
 
 def resume(request: PatroniRequest, operation: ScheduleResume) -> None:
     """Ends maintenance mode and removes its marker. This is the entry point of the timer."""
     import shutil
 
-    must_wait = has_unmanaged_primary(request, operation)
+    is_unmanaged = has_unmanaged_primary(request, operation)
     # Only the replicas check again. A leader that returns from a long isolation must not end a later maintenance mode.
-    if not must_wait or request["url"] == operation["leader_url"]:
+    if is_unmanaged is False or request["url"] == operation["leader_url"]:
         systemd.stop_timer(PAUSE_UNIT)
-    if must_wait:
+    if is_unmanaged is None:
+        print(
+            f"Maintenance mode stays enabled: the leader ({operation['leader_url']}) does not respond, and this node cannot tell whether "
+            "it still streams from it. Start Patroni on that host, or make sure that PostgreSQL is stopped there and run `quorate resume`."
+        )
+        return
+    if is_unmanaged:
         print(
             f"Maintenance mode stays enabled: the primary is running, but its Patroni ({operation['leader_url']}) does not respond or "
             "does not hold the leader lock. Start Patroni on that host. To fail over instead, stop PostgreSQL there."

@@ -70,7 +70,7 @@ class Resume(TestCase):
         """Returns whether the timer ends maintenance mode if the connection to the leader's PostgreSQL times out."""
         server = self.server(http_response(own_status))
         operation = {"leader_url": f"http://{leader_api}", "postgresql_port": int(self.full_listen_queue().partition(":")[2])}
-        with contextlib.redirect_stdout(io.StringIO()):
+        with contextlib.redirect_stdout(io.StringIO()) as self.output:
             patroni_control.resume(request(f"http://{server.address}"), operation)
         return any(sent.startswith(b"PATCH ") for sent in server.requests)
 
@@ -84,6 +84,12 @@ class Resume(TestCase):
             ('{"replication_state": "streaming"}', True),
         ]:
             self.assertEqual(self.resumes_after_timeout(self.full_listen_queue(), status), resumes, status)
+
+    def test_a_replica_that_cannot_report_its_state_keeps_maintenance_mode(self):
+        for status in ("not JSON", '{"pause": true, "state": "unknown"}'):
+            self.assertFalse(self.resumes_after_timeout(self.full_listen_queue(), status), status)
+            self.assertIn("quorate resume", self.output.getvalue())
+            self.assertNotIn("the primary is running", self.output.getvalue())
 
     def test_postgresql_says_whether_a_replica_of_patroni_3_0_streams(self):
         status = '{"pause": true, "state": "running", "role": "replica", "patroni": {"version": "3.0.2"}}'
