@@ -134,7 +134,10 @@ class Probe:
         except OSError:
             self.results["patroni_blocked"] = {"ok": network.is_blocked(*network.split_address(client.url.split("/")[2]))}
             raise
+        # The following queries can outlast the probe, and Patroni would then be reported as silent.
+        self.results["patroni"] = {"ok": status}
         status = patroni.with_replication_state(status, postgresql_port, self.seconds)
+        self.results["patroni"] = {"ok": status}
         if not patroni.is_primary_or_streaming(status):
             rejoin: Rejoin = {"rewinding": patroni.is_rewinding()}
             self.results["rejoin"] = {"ok": rejoin}

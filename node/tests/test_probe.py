@@ -160,6 +160,13 @@ class ProbeTest(TestCase):
             member = json.loads(results["patroni"]["ok"]["text"])
             self.assertEqual(member.get("replication_state", member["state"]), state, (version, psql))
 
+    def test_the_response_of_patroni_is_recorded_before_a_query_that_can_hang(self):
+        run, recorded = probe.Probe(self.request), {}
+        self.patch(patroni, "with_replication_state", lambda status, *_: recorded.update(run.results) or status)
+        api = self.server(http_response('{"state": "running", "role": "primary"}'))
+        status = run.patroni_status(patroni.Patroni(f"http://{api.address}", PATIENCE))
+        self.assertEqual(recorded, {"patroni": {"ok": status}})
+
     def test_a_failed_rewind_is_found_in_both_spellings(self):
         self.program("systemctl", "echo invocation")
         for word in ("healthy", "healty"):
