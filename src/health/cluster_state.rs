@@ -72,7 +72,7 @@ pub struct ClusterState {
     pub databases: BTreeMap<NodeName, Database>,
     /// The nodes where that query failed, unless the host confirmed that no primary is running.
     pub unresponsive_primaries: BTreeSet<NodeName>,
-    /// The nodes whose host did not respond, but from which a replica is streaming.
+    /// The nodes whose host did not respond, but from which a replica is streaming. If the sender is unknown, all possible ones.
     pub unreachable_primaries: BTreeSet<NodeName>,
     /// The faults that would keep a node from reloading its configuration, starting again, being promoted or being copied.
     pub obstacles: BTreeMap<NodeName, Vec<super::Obstacle>>,

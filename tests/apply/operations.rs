@@ -333,11 +333,12 @@ fn maintenance_mode_stays_enabled_if_the_unmanaged_primary_s_host_stops_respondi
 
 #[test]
 fn a_streaming_replica_shows_that_the_primary_of_an_unreachable_host_is_running() {
-    // The leader lock is still held at first, or it has already expired.
-    for seconds in [0.0, 60.0] {
+    // The leader lock is still held at first, or it has already expired. If the replicas accept no query, their Patroni still reports.
+    for (seconds, accept_queries) in [(0.0, true), (60.0, true), (0.0, false), (60.0, false)] {
         let world = paused_without_patroni("db01", 3600.0);
         world.with(|world| {
             world.overloaded = Some((name("db01"), 0.0));
+            world.timeouts.extend((!accept_queries).then_some(("postgresql", 0.0)));
             world.pass(seconds);
         });
         let ran = Bench::new().operate(&world, &Operation::Resume);

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::own::LocalStatus;
 use super::view::{fresh_view, leader, view};
 use crate::cluster::Cluster;
-use crate::health::{Answers, ClusterState, Probe, WalPosition, is_standby_cluster};
+use crate::health::{Answers, ClusterState, Probe, QueryResult, Role, WalPosition, is_standby_cluster};
 
 /// Fills in who leads, who follows, and whether the cluster is paused.
 pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
@@ -71,6 +71,24 @@ pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state
     cluster_state.failsafe = raised("failsafe_mode_is_active");
     cluster_state.last_timeline = answers.values().filter_map(|probe| last_timeline(probe)).max();
     cluster_state.leader = leader;
+    if cluster_state.primaries().next().is_none() && has_unknown_sender(cluster, answers) {
+        // A replica follows the leader. Once the lock has expired, any unreachable node can be the sender.
+        let leader = cluster_state.leader.as_ref();
+        let possible =
+            cluster.database_nodes().map(|node| &node.name).filter(|name| leader.is_none_or(|one| one == *name));
+        cluster_state.unreachable_primaries = possible.filter(|name| !answers.contains_key(name)).cloned().collect();
+    }
+}
+
+/// Returns whether Patroni reports that a direct replica streams, while the query for its sender has failed. Patroni keeps its own
+/// connection, so it still responds if all others are in use.
+fn has_unknown_sender(cluster: &Cluster, answers: &Answers<'_>) -> bool {
+    let direct = cluster.database_nodes().filter(|node| node.tags.replicatefrom.is_none());
+    direct.filter_map(|node| answers.get(&node.name)).any(|probe| {
+        matches!(probe.postgresql, Some(QueryResult::Error(_)))
+            && super::own(probe).is_some_and(|own| own.role != Role::Leader)
+            && probe.patroni.ok().is_some_and(|http| http.body["replication_state"] == "streaming")
+    })
 }
 
 /// Returns the end of a member's WAL. Patroni reports the timeline of the replay, which can lag behind the received WAL.
