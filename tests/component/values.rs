@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use quorate::cluster::{
-    Cluster, Database, Durability, HbaRule, Identifier, InstallMethod, ObjectName, ParameterValue, Role, Secret,
-    SecretName, SecretSource, Secrets, Version,
+    Cluster, Daemon, Database, Durability, HbaRule, Identifier, InstallMethod, ObjectName, ParameterValue, Role,
+    Secret, SecretName, SecretSource, Secrets, Version,
 };
 use quorate::component::{
     Desired, Inputs, RenderError, TemplateAction, TemplateError, Templates, assumed_facts, desired, postgresql,
@@ -279,12 +279,19 @@ fn durability_becomes_patronis_switches() {
 
 #[test]
 fn a_migration_requires_patroni_3_2() {
-    let mut cluster = common::cluster_with("migrate: {source: [192.168.13.60], data_dir: /srv/old}");
-    cluster.patroni.version = Some(Version::new(3, 2, 2));
-    render(&cluster, &common::secrets(&cluster)).unwrap();
-    cluster.patroni.version = Some(Version::new(3, 0, 2));
-    let error = render(&cluster, &common::secrets(&cluster)).unwrap_err();
-    assert!(error.to_string().contains("`migrate` requires Patroni 3.2"), "{error}");
+    let cluster =
+        common::cluster_with("migrate: {source: [192.168.13.60], data_dir: /srv/old}\npatroni: {install: package}");
+    let with_package = |version| {
+        let mut facts = common::facts(&cluster, &common::debian("12"));
+        for host in facts.values_mut() {
+            host.packages.insert(Daemon::Patroni, version);
+        }
+        let inputs = Inputs { cluster: &cluster, facts: &facts, secrets: &common::secrets(&cluster) };
+        desired(&inputs, &Templates::embedded().unwrap()).map(drop)
+    };
+    with_package(Version::new(3, 2, 2)).unwrap();
+    let error = with_package(Version::new(3, 0, 2)).unwrap_err().to_string();
+    assert!(error.contains("`migrate` requires Patroni 3.2") && error.contains("remove `patroni.install`"), "{error}");
 }
 
 /// A crashed leader still has the commits that an asynchronous failover would lose.

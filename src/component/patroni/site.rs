@@ -42,7 +42,7 @@ pub(super) fn check_migration(inputs: Inputs) -> Result<(), RenderError> {
     }
     let nodes = inputs.running(ComponentName::Patroni)?;
     nodes.iter().find(|node| node.version(Daemon::Patroni) < OLDEST_FOR_MIGRATION).map_or(Ok(()), |node| {
-        let reason = msg!("`migrate` requires Patroni 3.2 or later; change `patroni.version` or `patroni.install`");
+        let reason = msg!("`migrate` requires Patroni 3.2 or later, and the package is older; remove `patroni.install` from the inventory");
         Err(RenderError::TooOld { node: node.node.name.clone(), reason })
     })
 }
