@@ -106,6 +106,23 @@ pub(crate) fn unreachable(stage: &mut Stage) {
         assert!(error.contains("a replica is still streaming"), "{error}");
     }
 
+    // Only Patroni's existing connection shows that the replicas stream.
+    let data = stage.sql(&standby, "SHOW data_directory").expect("the data directory");
+    let replicas = || NODES.into_iter().filter(|node| *node != leader);
+    let reload = |node, edit: &str, accepts_sessions: bool| {
+        stage.root(node, &format!("cd {data} && {edit} && kill -HUP $(head -n 1 postmaster.pid)"));
+        until("the reload", || (stage.sql(node, "SELECT 1").is_some() == accepts_sessions).then_some(()));
+    };
+    for node in replicas() {
+        reload(node, "echo session_preload_libraries = missing >>postgresql.auto.conf", false);
+    }
+    let error = run(&["resume"]).exits(9).err;
+    assert!(error.contains("a replica is still streaming"), "{error}");
+    for node in replicas() {
+        reload(node, "sed -i /session_preload_libraries/d postgresql.auto.conf", true);
+    }
+    assert_eq!(primaries(stage), [leader]);
+
     // The replicas are not told that the host is lost, so they report that they stream until their timeout.
     stage.switch_off(leader);
     let resumed = run(&["resume"]);
