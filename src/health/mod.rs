@@ -43,7 +43,7 @@ pub use guc::{Guc, plain, truth};
 pub use logs::*;
 pub use migration::{Control, MigrationHosts, ServerHost, ServerHosts, SourceStream};
 pub use pools::{PoolerSetting, Pools};
-pub use probe::{Claimants, Closed, Http, Probe, QueryResult, Server, Sql, Stat, Unit};
+pub use probe::{Claimants, Closed, Http, Probe, QueryResult, Server, Sql, Stat, Unit, active_state};
 pub use replication::{Rejoin, RejoinFailure, ReplayHold, Replication, SlotClient, SlotState};
 pub use repository::{RepositoryFault, RepositoryFaultKind};
 pub use resources::*;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
 use super::{CertificateFault, Database, Disk, Pools, Rejoin};
@@ -301,7 +301,8 @@ pub struct Stat {
 /// A unit's state.
 #[derive(Debug, Clone, Deserialize, PartialEq, Eq)]
 pub struct Unit {
-    /// `ActiveState`.
+    /// `ActiveState`, after [`active_state`].
+    #[serde(deserialize_with = "read_active_state")]
     pub active: String,
     /// `UnitFileState`.
     pub enabled: String,
@@ -310,6 +311,15 @@ pub struct Unit {
     /// Whether a restore in place or a major upgrade keeps the unit stopped.
     #[serde(default)]
     pub is_held: bool,
+}
+
+/// Returns `active` for a unit that reloads, as `systemctl is-active` counts it. A timer or an operator can start a reload at any time.
+pub fn active_state(reported: &str) -> &str {
+    if matches!(reported, "reloading" | "refreshing") { "active" } else { reported }
+}
+
+fn read_active_state<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    String::deserialize(deserializer).map(|reported| active_state(&reported).to_owned())
 }
 
 /// What SQL through the entry address found.

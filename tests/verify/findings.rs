@@ -697,6 +697,11 @@ fn a_write_that_nobody_tried_is_not_passed_over() {
 }
 
 #[test]
+fn a_unit_that_reloads_is_running() {
+    Lab::healthy().set(SYNC, "/units/ok/haproxy.service/active", json!("reloading")).finds(&[]);
+}
+
+#[test]
 fn units_that_do_not_run_or_not_at_boot() {
     let unit = |name: &str, field: &str| format!("/units/ok/{name}.service/{field}");
     Lab::healthy().set(SYNC, &unit("keepalived", "active"), json!("failed")).finds(&[(

@@ -12,6 +12,7 @@ use crate::component::parts::is_own_drop_in;
 use crate::component::patroni::{CONFIGURATION, ENABLED_LINK};
 use crate::component::pgbackrest::HOLD;
 use crate::component::{DataFolders, DesiredNode};
+use crate::health::active_state;
 
 /// The link to the generation that is current.
 const CURRENT: &str = "/var/lib/quorate/generations/current";
@@ -45,7 +46,7 @@ pub struct Entry {
 pub struct UnitState {
     /// `LoadState`: `loaded`, `not-found`, `masked`.
     pub load: String,
-    /// `ActiveState`: `active`, `inactive`, `failed`, `activating` …
+    /// `ActiveState`: `active` (also during a reload), `inactive`, `failed`, `activating` …
     pub active: String,
     /// `UnitFileState`: `enabled`, `disabled`, `masked` …
     pub enabled: String,
@@ -342,7 +343,7 @@ fn unit(block: &str, booted: f64) -> Option<(String, UnitState)> {
     let started = value("ExecMainStartTimestampMonotonic").parse::<f64>().map_or(0.0, |micros| booted + micros / 1e6);
     let state = UnitState {
         load: value("LoadState").to_owned(),
-        active: value("ActiveState").to_owned(),
+        active: active_state(value("ActiveState")).to_owned(),
         enabled: value("UnitFileState").to_owned(),
         pid: value("MainPID").parse().unwrap_or(0),
         restarts: value("NRestarts").parse().unwrap_or(0),
@@ -363,4 +364,15 @@ fn unit(block: &str, booted: f64) -> Option<(String, UnitState)> {
             .any(|path| [HOLD, crate::component::patroni::UPGRADE_HOLD].contains(&path)),
     };
     Some(((*values.get("Id")?).to_owned(), state))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_unit_that_reloads_is_active() {
+        for (reported, expected) in [("reloading", "active"), ("refreshing", "active"), ("activating", "activating")] {
+            let unit = super::unit(&format!("Id=haproxy.service\nActiveState={reported}"), 0.0);
+            assert_eq!(unit.map(|(_, state)| state.active).as_deref(), Some(expected));
+        }
+    }
 }
