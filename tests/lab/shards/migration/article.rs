@@ -70,7 +70,9 @@ END
 const PSQL: &str = "PGPASSWORD=pos-postgres psql -XAtq -v ON_ERROR_STOP=1 -U postgres";
 
 fn primary(stage: &Stage) -> &'static str {
-    let query = format!("{PSQL} -c \"SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'\"");
+    // Until Patroni has chosen a standby, the setting is `*`, which `migrate inspect` refuses.
+    let is_chosen = "sync_state = 'sync' AND current_setting('synchronous_standby_names') <> '*'";
+    let query = format!("{PSQL} -c \"SELECT count(*) FROM pg_stat_replication WHERE {is_chosen}\"");
     until("a primary with its standby", || {
         HOSTS.into_iter().find(|host| stage.lab().root(host, &query).out.trim() == "1")
     })
@@ -123,9 +125,25 @@ fn prepare(stage: &mut Stage) {
     prepend_rules(stage, &(rules.join("\n") + "\n"));
 }
 
+/// Selects Patroni 3, which calls a primary `master`. It runs with the dependencies of the default release.
+fn pin_patroni_3(stage: &mut Stage) {
+    const VERSION: &str = "3.3.11";
+    const SHA256: &str = "0379f5c99dc465acd753437aa148f47f7c2dc9417338e101a4f5432ea6f53f4b";
+    let requirements = include_str!("../../../../templates/build/patroni-4.1.6.txt");
+    let file = stage.work().join("patroni-3.txt");
+    let pinned = requirements.replace("patroni==4.1.6", &format!("patroni=={VERSION} --hash=sha256:{SHA256}"));
+    fs::write(&file, pinned).expect("a file of ours");
+    stage.set("patroni.version", json!(VERSION));
+    stage.set(
+        "artifacts.pins",
+        json!([{"component": "patroni", "version": VERSION, "kind": "requirements", "file": file}]),
+    );
+}
+
 #[test]
 fn patroni_cluster() {
     let mut stage = new_hosts("migrate-hand", &["--nodes", "6", "--suite", "bullseye"]);
+    pin_patroni_3(&mut stage);
     stage.set("haproxy.install", json!("package"));
     stage.set("keepalived.install", json!("package"));
     // The shared backup repository needs the same UID on all nodes. The host that builds would install its packages in another order.
@@ -164,7 +182,8 @@ fn patroni_cluster() {
     assert_refused(&stage, &["migration.unseen"]);
     let confirmed = [&CUTOVER[..], &["--source-is-off"]].concat();
     killed_when(&stage, &confirmed, |line| line.contains("promoting the cluster"));
-    until("the lock", || (stage.run(&confirmed).code != 6).then_some(()));
+    let resumed = until("the lock", || Some(stage.run(&confirmed)).filter(|run| run.code != 6));
+    assert!(matches!(resumed.code, 0 | 11), "{resumed:?}");
     assert!(is_promoted(&stage));
 
     let mut stage = finish(stage, &["postgresql.md5"]);
