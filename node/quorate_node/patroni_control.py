@@ -148,46 +148,48 @@ def port_state(host: str, port: int, seconds: int) -> Literal["open", "closed", 
     return "open"
 
 
-def has_unmanaged_primary(request: PatroniRequest, operation: ScheduleResume) -> bool | None:
+def unmanaged_primary(request: PatroniRequest, operation: ScheduleResume) -> Literal["running", "absent", "unknown"]:
     """Returns whether the leader's PostgreSQL is running while its Patroni is down or has yet to acquire the leader lock.
 
-    Returns None if the leader's host is silent and this replica cannot tell whether it streams.
+    The result is unknown if the leader's host is silent and this replica cannot tell whether it streams.
     """
     seconds = request["seconds"]
     leader = member_status(operation["leader_url"], seconds)
     if leader is not None and (leader.get("role") == "replica" or not leader.get("cluster_unlocked")):
-        return False
+        return "absent"
     host, api_port = network.split_address(operation["leader_url"].split("/")[2])
     postgresql = port_state(host, operation["postgresql_port"], seconds)
     if postgresql != "unknown":
-        return postgresql == "open"
+        return "running" if postgresql == "open" else "absent"
     # A host that is up would refuse the connection if PostgreSQL had stopped.
     if port_state(host, api_port, seconds) != "unknown":
-        return True
+        return "running"
     own = member_status(request["url"], seconds, operation["postgresql_port"])
     if own is None:
-        return None
+        return "unknown"
     # Outside maintenance mode, this replica may be streaming from a new leader.
     if own.get("pause") is not True:
-        return False
-    return None if own.get("state") == "unknown" else own.get("replication_state") == "streaming"
+        return "absent"
+    if own.get("state") == "unknown":
+        return "unknown"
+    return "running" if own.get("replication_state") == "streaming" else "absent"
 
 
 def resume(request: PatroniRequest, operation: ScheduleResume) -> None:
     """Ends maintenance mode and removes its marker. This is the entry point of the timer."""
     import shutil
 
-    is_unmanaged = has_unmanaged_primary(request, operation)
+    primary = unmanaged_primary(request, operation)
     # Only the replicas check again. A leader that returns from a long isolation must not end a later maintenance mode.
-    if is_unmanaged is False or request["url"] == operation["leader_url"]:
+    if primary == "absent" or request["url"] == operation["leader_url"]:
         systemd.stop_timer(PAUSE_UNIT)
-    if is_unmanaged is None:
+    if primary == "unknown":
         print(
             f"Maintenance mode stays enabled: the leader ({operation['leader_url']}) does not respond, and this node cannot tell whether "
             "it still streams from it. Start Patroni on that host, or make sure that PostgreSQL is stopped there and run `quorate resume`."
         )
         return
-    if is_unmanaged:
+    if primary == "running":
         print(
             f"Maintenance mode stays enabled: the primary is running, but its Patroni ({operation['leader_url']}) does not respond or "
             "does not hold the leader lock. Start Patroni on that host. To fail over instead, stop PostgreSQL there."
