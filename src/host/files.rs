@@ -1,5 +1,7 @@
 //! How a file goes live: staged beside its place, sum read back, judged by its daemon, then renamed; the former one kept.
 
+use std::time::Duration;
+
 use super::Command;
 use super::frame::quote;
 use crate::message::{msg, plural};
@@ -36,7 +38,9 @@ pub fn stage(files: &[StagedFile]) -> Command {
         "stage",
         plural!(files.len(), "uploading and validating {count} file", "uploading and validating {count} files"),
         include_str!("stage.sh"),
-    );
+    )
+    // Each file is flushed, and may be validated by its daemon.
+    .timeout(Duration::from_secs(30 + 5 * files.len() as u64));
     let mut bytes = Vec::new();
     for file in files {
         let check: Vec<String> = file

@@ -40,6 +40,9 @@ const ACCOUNTS: &str = concat!(include_str!("made.sh"), include_str!("make-accou
 const DIRECTORIES: &str =
     concat!(include_str!("../account.sh"), include_str!("made.sh"), include_str!("make-folders.sh"));
 
+/// The script starts several programs and flushes a file for each directory, which is slow on a busy host.
+const DIRECTORIES_LIMIT: Duration = Duration::from_secs(180);
+
 /// Installs a program, if its archive is complete, was built for this system, and the program runs.
 pub(crate) const PROGRAM: &str = concat!(include_str!("archive.sh"), include_str!("ship-program.sh"));
 
@@ -134,7 +137,7 @@ async fn make_directories(run: &Run<'_>, host: &Host, directories: Vec<Directory
     }
     let args = directories.into_iter().flat_map(|one| [one.path, one.owner, one.group, format!("{:04o}", one.mode)]);
     let command = Command::new("make-folders", msg!("creating directories"), DIRECTORIES).args(args);
-    step(run.events, host, command).await.map(drop)
+    step(run.events, host, command.timeout(DIRECTORIES_LIMIT)).await.map(drop)
 }
 
 /// Marks a host as a node of this cluster, sets up the missing repositories, and installs packages.
