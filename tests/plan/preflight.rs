@@ -405,7 +405,7 @@ fn what_a_host_was_before_is_told() {
 fn a_skipped_vrrp_check_names_its_cause() {
     let skipped = |vip_answers| Survey { vip_answers, foreign_vrrp: None, ..host() };
     said(&skipped(None), "net.vrrp", Level::Ok, &["keepalived is already installed"]);
-    said(&skipped(Some(Vec::new())), "net.vrrp", Level::Ok, &["perl is required"]);
+    said(&skipped(Some(Vec::new())), "net.vrrp", Level::Ok, &["perl is missing, failed or timed out"]);
 }
 
 #[test]

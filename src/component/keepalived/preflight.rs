@@ -44,6 +44,10 @@ pub(super) fn vrrp(host: &PreflightHost<'_>) -> Finding {
             Finding::ok(ID, name, msg!("the router ID {own} is free; other VRRP routers use {ids}"))
         }
         None if is_installed => Finding::ok(ID, name, msg!("not checked: keepalived is already installed")),
-        None => Finding::ok(ID, name, msg!("not checked: could not listen for VRRP advertisements (perl is required)")),
+        None => Finding::ok(
+            ID,
+            name,
+            msg!("not checked: could not listen for VRRP advertisements (perl is missing, failed or timed out)"),
+        ),
     }
 }
