@@ -58,7 +58,7 @@ pub use status::{
     ServiceState, Status, ZoneStatus,
 };
 pub use storage::{ExistingTablespace, Storage, StorageContent, StorageDirectory};
-pub use survey::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
+pub use survey::{AddressFault, Disk, FileFault, Firewalls, Kernel, Listener, Survey};
 pub use verifier::Verifier;
 pub use wal_position::WalPosition;
 pub use workflow::{

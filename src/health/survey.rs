@@ -97,6 +97,8 @@ pub struct Survey {
     pub store: String,
     /// The WAL directory and the tablespace locations. Their file systems are in `disks`.
     pub storage: super::Storage,
+    /// The faults of the user's own certificate and key, by the parameter that names the file.
+    pub certificate_faults: BTreeMap<&'static str, FileFault>,
     /// The one of `disks` that PostgreSQL's data folder is in, or will be.
     pub database: String,
     /// Within how many milliseconds 99 of 100 small synchronous writes to etcd's disk were done, if that was measured.
@@ -176,6 +178,15 @@ impl Firewalls {
 fn shares_subnet(address: IpAddr, prefix: u8, vip: IpAddr) -> bool {
     let prefix = if address.is_ipv6() && prefix == 128 { 64 } else { prefix };
     address != vip && prefix < full_prefix(address) && Network { address, prefix }.contains(vip)
+}
+
+/// Why PostgreSQL could not use a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FileFault {
+    /// No regular file has that path.
+    Missing,
+    /// The postgres user exists, and has no permission to read it.
+    Unreadable,
 }
 
 impl Survey {

@@ -38,6 +38,9 @@ fn first_question(cluster: &Cluster, node: &Node) -> Command {
             .variable("storage_directories", storage.join(" "))
             .variable("storage_wal", cluster.postgresql.wal_directory().unwrap_or_default());
     }
+    for (parameter, path) in crate::component::postgresql::users_key_pair(cluster, node) {
+        command = command.variable(parameter, path);
+    }
     if !cluster.is_ipv6() {
         return command;
     }

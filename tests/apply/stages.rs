@@ -105,6 +105,33 @@ fn replicas_keep_requiring_the_clusters_client_certificates() {
 }
 
 #[test]
+fn enabling_tls_keeps_the_users_server_certificate() {
+    let parameters = [("ssl", "on"), ("ssl_cert_file", "/etc/db.crt"), ("ssl_key_file", "/etc/db.key")];
+    let world = Bench::installed();
+    for tls in [Tls::Off, Tls::Allow, Tls::Require] {
+        let bench = changed(|cluster| {
+            cluster.tls = tls;
+            for (name, value) in parameters {
+                let value = ParameterValue::Text(value.to_owned());
+                cluster.postgresql.parameters.insert(Identifier::new(name).unwrap(), value);
+            }
+        });
+        let mut versions = Versions::default();
+        apply_stages(&bench, &world, &mut versions);
+        assert!(bench.plan(&world).unwrap().is_empty(), "{tls}");
+        let settings = bench.preview(&world).unwrap().0.desired.dcs;
+        for (name, value) in parameters {
+            assert_eq!(settings["postgresql"]["parameters"][name], value, "{tls}");
+        }
+        assert!(versions.0.keys().all(|file| !file.contains(":/etc/db.")), "{tls}");
+        // A replica that verified the leader with the cluster's CA could not connect, in any stage.
+        let mut stages = versions.0["db02:/etc/patroni/patroni.yml"].iter();
+        assert!(tls == Tls::Off || stages.all(|text| !text.contains("sslmode:")), "{tls}");
+    }
+    assert_eq!(world.with(|world| world.violations.clone()), Vec::<String>::new());
+}
+
+#[test]
 fn nodes_do_not_trust_the_former_ca_again() {
     assert_no_file_reverts(&Bench::new(), &with_new_certificates(), 3);
 }

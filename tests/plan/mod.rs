@@ -2,6 +2,7 @@
 
 mod actions;
 mod admission;
+mod certificates;
 mod costs;
 mod difference;
 mod drills;

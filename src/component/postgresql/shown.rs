@@ -5,9 +5,35 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{OWN_AUTHORITY, OWN_CERTIFICATE, deviation};
-use crate::cluster::{Cluster, Node, NodeName, OwnRoles};
+use crate::cluster::{Cluster, Node, NodeName, NodeRole, OwnRoles, SERVER_CERTIFICATE};
 use crate::health::{CertificateFault, Evidence, Finding, Scope, plain};
 use crate::message::{Message, msg, plural};
+
+/// The parameters that name the server's certificate and its key.
+pub const KEY_PAIR: [&str; 2] = ["ssl_cert_file", "ssl_key_file"];
+
+/// The files that an installation creates: quorate's own, and those of Debian's package ssl-cert, on which PostgreSQL depends.
+const INSTALLED: [&str; 4] = [
+    OWN_CERTIFICATE,
+    SERVER_CERTIFICATE,
+    "/etc/ssl/certs/ssl-cert-snakeoil.pem",
+    "/etc/ssl/private/ssl-cert-snakeoil.key",
+];
+
+/// Returns the files of [`KEY_PAIR`] that the user must provide on a node, by parameter. A relative path is omitted, because it depends on the
+/// data directory.
+pub fn users_key_pair(cluster: &Cluster, node: &Node) -> Vec<(&'static str, String)> {
+    let named = |parameter| Some((parameter, value(cluster, node, parameter)?));
+    let [Some(certificate), Some(key)] = KEY_PAIR.map(named) else { return Vec::new() };
+    let is_users = |path: &str| path.starts_with('/') && !INSTALLED.contains(&path);
+    [certificate, key].into_iter().filter(|(_, path)| node.has_role(NodeRole::Database) && is_users(path)).collect()
+}
+
+/// Returns the inventory's value of a parameter on a node.
+fn value(cluster: &Cluster, node: &Node, parameter: &str) -> Option<String> {
+    let mut all = node.parameters.iter().chain(&cluster.postgresql.parameters);
+    all.find(|(name, _)| name.as_str() == parameter).map(|(_, value)| value.to_string())
+}
 
 /// Returns the files of certificates, keys and authorities that a node's server reads, as `name=value`; nothing where all are the cluster's own.
 pub fn certificates(cluster: &Cluster, node: &NodeName, dcs: &Value) -> BTreeMap<String, String> {
@@ -21,7 +47,7 @@ pub fn certificates(cluster: &Cluster, node: &NodeName, dcs: &Value) -> BTreeMap
         .map(|(name, value)| (name, plain(value)))
         .filter(|(_, path)| !path.is_empty())
         .collect();
-    let both = ["ssl_cert_file", "ssl_key_file"].iter().all(|needed| files.iter().any(|(name, _)| name == needed));
+    let both = KEY_PAIR.iter().all(|needed| files.iter().any(|(name, _)| name == needed));
     let own = files.iter().all(|(_, path)| [OWN_CERTIFICATE, OWN_AUTHORITY].contains(&path.as_str()));
     let files = files.into_iter().filter(|_| both && !own);
     files.map(|(name, path)| (name.clone(), path)).collect()
@@ -29,9 +55,7 @@ pub fn certificates(cluster: &Cluster, node: &NodeName, dcs: &Value) -> BTreeMap
 
 /// Returns the file of a node's certificate for clients, if the cluster did not make it.
 pub fn foreign_certificate(cluster: &Cluster, node: &Node) -> Option<String> {
-    let mut all = node.parameters.iter().chain(&cluster.postgresql.parameters);
-    let path = all.find(|(name, _)| name.as_str() == "ssl_cert_file").map(|(_, value)| value.to_string());
-    path.filter(|path| path != OWN_CERTIFICATE)
+    value(cluster, node, "ssl_cert_file").filter(|path| path != OWN_CERTIFICATE)
 }
 
 /// A finding for each node that shows a certificate which is refused, or will be.

@@ -1,6 +1,7 @@
 //! May a cluster be installed on these hosts? Every host, every check, each with its remedy. Pure.
 
 mod address;
+mod certificates;
 mod changes;
 mod data;
 mod fapolicyd;
@@ -116,6 +117,7 @@ impl Preflight<'_> {
             of_host.extend(self.fapolicyd(node));
             of_host.extend(self.hardening(node, survey));
             of_host.extend(self.storage(&host));
+            of_host.extend(certificates::check(&host));
             of_host.extend(self.packages_of(node));
             of_host.extend(
                 component::all()

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use super::sections::{self, Section};
 use crate::cluster::{Cluster, Daemon, Node, NodeRole, Os, OsFamily, Version};
 use crate::component;
-use crate::health::{AddressFault, Disk, Firewalls, Kernel, Listener, Survey};
+use crate::health::{AddressFault, Disk, FileFault, Firewalls, Kernel, Listener, Survey};
 use crate::platform;
 
 /// The script. The slower looks (who answers the VIP, foreign VRRP, the disk's speed) run only on
@@ -15,7 +15,7 @@ const SCRIPT: &str = include_str!("survey.sh");
 
 /// Returns the script with its shell functions.
 pub fn script() -> String {
-    [sections::PRELUDE, SCRIPT, super::storage::SCRIPT].concat()
+    [sections::PRELUDE, SCRIPT, include_str!("certificates.sh"), super::storage::SCRIPT].concat()
 }
 
 /// Returns the script's arguments: the VIP, the firewall mode, whether to look for a watchdog, the packages whose
@@ -62,6 +62,10 @@ impl Survey {
                 .collect(),
             disks: text("disks").lines().filter_map(disk).chain(super::storage::disks(text("storage"))).collect(),
             storage: super::storage::parse(&text),
+            certificate_faults: component::postgresql::KEY_PAIR
+                .into_iter()
+                .filter_map(|parameter| Some((parameter, file_fault(text(parameter))?)))
+                .collect(),
             store: text("store").to_owned(),
             database: text("database").to_owned(),
             sync_write_ms: slowest(text("sync_write")),
@@ -252,6 +256,14 @@ fn answering(line: &str) -> Option<String> {
     let mut words = line.split_whitespace().skip_while(|word| *word != "lladdr");
     words.next()?;
     words.next().map(str::to_owned)
+}
+
+fn file_fault(word: &str) -> Option<FileFault> {
+    match word {
+        "missing" => Some(FileFault::Missing),
+        "unreadable" => Some(FileFault::Unreadable),
+        _ => None,
+    }
 }
 
 /// Router ids heard; `None` when the host could not listen.
