@@ -18,6 +18,7 @@ pub mod artifact;
 pub mod backup;
 pub mod cluster;
 pub mod component;
+pub mod existing;
 pub mod health;
 pub mod host;
 pub mod inventory;

@@ -13,21 +13,28 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("message", &[]),
     ("cluster", &[]),
     ("protocol", &["cluster"]),
-    ("inventory", &["cluster"]),
+    ("inventory", &["cluster", "existing"]),
     ("platform", &["cluster"]),
     ("health", &["cluster"]),
+    ("existing", &["cluster", "health"]),
     ("component", &["cluster", "health", "platform", "protocol"]),
     ("verify", &["cluster", "component", "health"]),
-    ("plan", &["cluster", "component", "health", "platform", "protocol"]),
+    ("plan", &["cluster", "component", "existing", "health", "platform", "protocol"]),
     ("host", &["cluster", "protocol"]),
     ("artifact", &["cluster", "component"]),
-    ("observe", &["artifact", "cluster", "component", "health", "host", "plan", "platform", "protocol", "verify"]),
+    (
+        "observe",
+        &["artifact", "cluster", "component", "existing", "health", "host", "plan", "platform", "protocol", "verify"],
+    ),
     (
         "apply",
         &["artifact", "cluster", "component", "health", "host", "observe", "plan", "platform", "protocol", "verify"],
     ),
     ("backup", &["apply", "cluster", "component", "health", "host", "observe", "plan", "protocol"]),
-    ("workflow", &["apply", "backup", "cluster", "component", "health", "host", "observe", "plan", "protocol"]),
+    (
+        "workflow",
+        &["apply", "backup", "cluster", "component", "existing", "health", "host", "observe", "plan", "protocol"],
+    ),
     ("report", &["backup", "cluster", "health", "host", "observe", "plan"]),
     ("selftest", &["cluster", "health", "host", "inventory"]),
     ("lab", &["cluster", "inventory", "report"]),
@@ -39,6 +46,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "backup",
             "cluster",
             "component",
+            "existing",
             "health",
             "host",
             "inventory",
@@ -58,7 +66,7 @@ const ACYCLIC: &[&str] = &["apply", "backup", "cli"];
 
 /// Modules that compute and nothing else.
 const PURE: &[&str] =
-    &["message", "cluster", "protocol", "inventory", "platform", "health", "component", "verify", "plan"];
+    &["message", "cluster", "protocol", "inventory", "platform", "health", "existing", "component", "verify", "plan"];
 
 /// What a pure module must not name: clocks, files, processes, sockets, the environment, other tasks.
 const IMPURE: &[&str] = &[
