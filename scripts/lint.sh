@@ -9,7 +9,8 @@ cargo fmt --all --check
 scripts/cargo.sh test --no-run --quiet --bench scale
 
 # Scripts that are run as they are.
-shellcheck -x .ci/run scripts/*.sh packaging/*.sh benches/*.sh templates/build/*.sh tests/lab/drivers/*.sh tests/lab/hardened/*.sh
+shellcheck -x .ci/run scripts/*.sh packaging/*.sh benches/*.sh templates/build/*.sh tests/lab/drivers/*.sh tests/lab/hardened/*.sh \
+    tests/lab/shards/adoption/*.sh
 # Scripts that are sent to a host as text and run by its /bin/sh. Functions and variables may come from a prelude.
 # Excluded: `a= b=` for empty variables (1007), and unused named arguments (2034).
 find src lab/src -name '*.sh' -print0 | xargs -0 shellcheck --shell=sh --severity=warning --exclude=SC1007,SC2034
