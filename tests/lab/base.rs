@@ -14,6 +14,7 @@ use crate::change::stage::Stage;
 use crate::harness::{INVENTORY_FILES, Lab, Run, binary, lock, until, wait_until_healthy};
 use crate::install;
 use crate::name::Name;
+use crate::shards::adoption::StartingPoint;
 use crate::shards::{newest, sites, upgrade};
 
 /// The file in a base's directory that has its [`Base::key`]. It is written last.
@@ -55,6 +56,8 @@ pub(crate) enum Base {
     NewestPackages,
     /// A cluster with the newest released versions on three of those hosts.
     Newest,
+    /// Three hosts with a cluster or a server that quorate has not installed. `StartingPoint::copy` boots it.
+    Unadopted(StartingPoint),
 }
 
 impl From<Base> for Name {
@@ -76,6 +79,7 @@ impl Base {
             Self::Packages => "packages",
             Self::NewestPackages => "testing",
             Self::Newest => "newest",
+            Self::Unadopted(point) => point.name(),
         }
     }
 
@@ -84,6 +88,7 @@ impl Base {
         match self {
             Self::Packages => Some(INSTALL_PACKAGES),
             Self::NewestPackages => Some(newest::INSTALL_PACKAGES),
+            Self::Unadopted(point) => Some(point.source()),
             _ => None,
         }
     }
@@ -113,16 +118,11 @@ impl Base {
         let _lock = lock(self.name());
         let (key, marker) = (self.key(), Lab::directory_of(self).join(COMPLETED_BY));
         // With another installer, the developer has chosen to keep the bases, whichever sources they came from.
-        let is_kept =
-            base_binary().is_some() && !matches!(self, Self::Previous | Self::Packages | Self::NewestPackages);
+        let is_kept = base_binary().is_some() && !matches!(self, Self::Previous) && self.package_script().is_none();
         if fs::read_to_string(&marker).is_ok_and(|recorded| recorded == key || is_kept) {
             return;
         }
-        assert!(
-            base_binary().is_none() || matches!(self, Self::Previous | Self::Packages | Self::NewestPackages),
-            "QUORATE_LAB_BASE_BINARY has not installed the lab `{}`",
-            self.name()
-        );
+        assert!(!is_kept, "QUORATE_LAB_BASE_BINARY has not installed the lab `{}`", self.name());
         self.create().stop();
         fs::write(marker, key).expect("the lab's directory can be written");
     }
@@ -205,6 +205,7 @@ impl Base {
             }
             Self::Fifteen => upgrade::install(Self::Vacated.copy(self), |_| {}).into_lab(),
             Self::Sites => sites::install(self),
+            Self::Unadopted(point) => point.create(),
             Self::Older => Stage::install(Self::Vacated.copy(self), |stage| {
                 for (key, version) in [("haproxy", "2.6.12"), ("keepalived", "2.2.7"), ("patroni", "4.1.4")] {
                     stage.set(&format!("{key}.version"), json!(version));

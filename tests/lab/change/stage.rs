@@ -101,7 +101,7 @@ impl Stage {
     }
 
     /// Takes a lab with its inventory as it is.
-    fn of(lab: Lab) -> Self {
+    pub(crate) fn of(lab: Lab) -> Self {
         let folder = lab.folder();
         let read = |file: &str| fs::read_to_string(folder.join(file)).expect("a file of the lab");
         let pids = lab.pids();

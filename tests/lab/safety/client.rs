@@ -64,7 +64,20 @@ impl Client {
     /// Starts `clients.py` in the network namespace of a lab.
     #[track_caller]
     pub(crate) fn start(lab: &str, mode: Mode, target: &Target, threads: u8) -> Self {
+        Self::with_environment(lab, mode, target, threads, &[])
+    }
+
+    /// The same with environment variables of libpq.
+    #[track_caller]
+    pub(crate) fn with_environment(
+        lab: &str,
+        mode: Mode,
+        target: &Target,
+        threads: u8,
+        variables: &[(&str, &str)],
+    ) -> Self {
         let mut command = Command::new("nsenter");
+        command.envs(variables.iter().copied());
         // Only the distribution's interpreter has the package python3-psycopg2.
         command.arg(format!("--net=/run/netns/ql-{lab}")).args(["/usr/bin/python3", "-Ic"]);
         command.args([include_str!("clients.py"), mode.as_str()]);

@@ -2,6 +2,7 @@
 //!
 //! CONTRIBUTING.md says which shard covers which directories.
 
+pub(crate) mod adoption;
 mod backup;
 mod basic;
 mod changes;

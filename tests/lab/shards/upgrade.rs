@@ -24,7 +24,7 @@ pub(crate) const UNDO: &[&str] = &["upgrade", "--major", "--undo", "--yes"];
 pub(crate) const FINISH: &[&str] = &["upgrade", "--major", "--finish", "--yes"];
 
 /// With the low priority, Debian 12 supplies only the packages that Debian 13 lacks.
-const ADD_VERSION_15: &str = r"set -e; export DEBIAN_FRONTEND=noninteractive
+pub(crate) const ADD_VERSION_15: &str = r"set -e; export DEBIAN_FRONTEND=noninteractive
     install='apt-get install -qy --no-install-recommends'
     sed -nE 's/ trixie(-security)? / bookworm\1 /p' /etc/apt/sources.list >/etc/apt/sources.list.d/bookworm.list
     printf 'Package: *\nPin: release n=bookworm*\nPin-Priority: 100\n' >/etc/apt/preferences.d/bookworm
