@@ -10,7 +10,10 @@ mod tests;
 /// The commands by task, in the order of `--help` and of the command reference.
 const GROUPS: &[CommandGroup] = &[
     (phrase!("Prepare an inventory"), &["init", "secrets", "certs", "sudoers", "render", "bundle"]),
-    (phrase!("Install and change a cluster"), &["check", "diff", "plan", "apply", "migrate", "rollback", "destroy"]),
+    (
+        phrase!("Install and change a cluster"),
+        &["check", "diff", "plan", "apply", "adopt", "migrate", "rollback", "destroy"],
+    ),
     (
         phrase!("Inspect a cluster"),
         &["status", "verify", "monitoring", "logs", "history", "inventory", "connection", "psql", "ssh"],

@@ -64,6 +64,8 @@ pub struct OldHaproxy {
     pub place: String,
     /// Its ports that have servers.
     pub routes: Vec<OldRoute>,
+    /// All ports that it listens on.
+    pub ports: Vec<u16>,
     /// The port of its statistics page.
     pub stats_port: Option<u16>,
 }
@@ -204,6 +206,7 @@ impl OldHaproxy {
                 // A socket or a range of ports gets the port 0, which no inventory has.
                 ports.entry(port.unwrap_or(0)).or_default().push(address);
             }
+            found.ports.extend(ports.keys());
             let has_servers =
                 backend.unwrap_or(section).values("server").chain(section.values("use_backend")).next().is_some();
             let has_stats = backend.unwrap_or(section).values("stats").chain(section.values("stats")).next().is_some();

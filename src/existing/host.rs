@@ -294,6 +294,16 @@ impl ExistingHost {
         if address.is_loopback() { self.addresses.first().copied() } else { Some(address) }
     }
 
+    /// Returns whether an address or a DNS name in its configuration is exactly this address.
+    pub fn resolves_to(&self, name: &str, address: IpAddr) -> bool {
+        name.parse().ok().or_else(|| self.resolved.get(name).copied()) == Some(address)
+    }
+
+    /// Returns the name of its Patroni member. Patroni's default is the host name.
+    pub fn member_name(&self) -> String {
+        self.member.as_ref().and_then(|member| member.get("/name")).unwrap_or_else(|| self.host_name.clone())
+    }
+
     /// Returns the DNS names in its configuration.
     pub fn dns_names(&self) -> BTreeSet<String> {
         let routes = self.haproxy.iter().flat_map(|haproxy| &haproxy.routes);
@@ -301,7 +311,13 @@ impl ExistingHost {
         let shared = self.member.iter().filter_map(|member| member.shared.as_ref());
         let members = shared.clone().flat_map(|shared| &shared.members).map(|member| &member.host);
         let voters = shared.filter_map(|shared| shared.etcd.as_ref()).flat_map(|etcd| &etcd.members);
+        let listen =
+            self.postgresql.iter().flat_map(|server| server.setting("listen_addresses").split(',')).map(str::trim);
         let names = servers.chain(members).map(String::as_str).chain(voters.map(|url| host_and_port(url).0));
-        names.filter(|name| !name.is_empty() && name.parse::<IpAddr>().is_err()).map(str::to_owned).collect()
+        names
+            .chain(listen)
+            .filter(|name| !matches!(*name, "" | "*") && name.parse::<IpAddr>().is_err())
+            .map(str::to_owned)
+            .collect()
     }
 }

@@ -23,7 +23,7 @@ pub use patroni::{ListedMember, OldMember, OldPatroni};
 pub use postgresql::{OldPostgresql, OldSlot, is_archiving_parameter};
 pub use settings::{NO_LAG_LIMIT, Setting, size};
 
-use crate::cluster::{Catalog, NodeName};
+use crate::cluster::{Catalog, NodeName, SecretName};
 
 /// The hosts of a cluster that quorate has not installed.
 #[derive(Clone, Default)]
@@ -33,7 +33,7 @@ pub struct Existing {
     /// What the members share. `None` for a single server, and if no member's REST API has responded.
     pub patroni: Option<OldPatroni>,
     /// The existing roles that have the name of one of quorate's own, but another password than its secret.
-    pub foreign_passwords: Vec<&'static str>,
+    pub foreign_passwords: Vec<(&'static str, SecretName)>,
 }
 
 /// The kind of something that quorate cannot take over. The user consents to each kind separately.

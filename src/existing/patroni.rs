@@ -207,11 +207,6 @@ impl OldMember {
         self.get(path).and_then(|text| truth(&text)) == Some(true)
     }
 
-    /// Returns its member name. Patroni's default is the host name.
-    pub fn name(&self) -> Option<String> {
-        self.get("/name")
-    }
-
     /// Returns the port of its REST API.
     pub fn api_port(&self) -> u16 {
         self.get("/restapi/listen").and_then(|listen| host_and_port(&listen).1).unwrap_or(8008)

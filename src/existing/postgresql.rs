@@ -8,8 +8,8 @@ use serde::Deserialize;
 
 use super::{Existing, ExistingHost, is_listed};
 use crate::cluster::hba::{Name, Network};
-use crate::cluster::{Catalog, Durability, HbaRule, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER};
-use crate::health::plain;
+use crate::cluster::{Catalog, Durability, HbaRule, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, Secret};
+use crate::health::{Verifier, plain};
 
 /// The parameters that Patroni or quorate sets from other keys. The findings describe those that clients notice.
 const MANAGED: &str = "cluster_name config_file data_directory external_pid_file hba_file ident_file hot_standby listen_addresses port \
@@ -17,7 +17,7 @@ const MANAGED: &str = "cluster_name config_file data_directory external_pid_file
     lc_messages";
 
 /// The parameters that keep their running value even if no file sets it. quorate's defaults would need a restart or change query plans.
-const PINNED: &str = "max_connections shared_buffers max_wal_senders max_replication_slots wal_level logging_collector work_mem \
+const PINNED: &str = "max_connections shared_buffers max_wal_senders max_replication_slots logging_collector work_mem \
     maintenance_work_mem effective_cache_size";
 
 /// The PostgreSQL of one host.
@@ -48,8 +48,6 @@ pub struct OldPostgresql {
     pub is_streaming: bool,
     /// The parameters in its files and on its command line. They may hold secrets.
     pub configured: BTreeMap<String, String>,
-    /// The parameters in `postgresql.auto.conf`.
-    pub altered: BTreeSet<String>,
     /// The running values of all parameters. They may hold secrets.
     pub running: BTreeMap<String, String>,
     /// The parameters that wait for a restart.
@@ -95,6 +93,13 @@ impl OldPostgresql {
     /// Returns the running value of a parameter.
     pub fn setting(&self, name: &str) -> &str {
         self.running.get(name).map_or("", String::as_str)
+    }
+
+    /// Returns whether a role has this password, as far as that can be told. An MD5 hash is compared on the host.
+    pub fn may_have_password(&self, role: &str, password: &Secret) -> bool {
+        self.verifiers
+            .get(role)
+            .is_none_or(|stored| stored.starts_with("md5") || Verifier::new(stored.clone()).accepts(password.expose()))
     }
 
     /// Returns whether its archiver stores WAL.
@@ -151,8 +156,10 @@ impl Existing {
         let has_tls = server.setting("ssl") == "on";
         let tls_files = ["ssl_cert_file", "ssl_key_file"].into_iter().filter(|_| has_tls);
         for name in PINNED.split_whitespace().chain(slot_limit).chain(tls_files) {
-            all.insert(name.to_owned(), server.setting(name).to_owned());
+            all.entry(name.to_owned()).or_insert_with(|| server.setting(name).to_owned());
         }
+        // Patroni writes the obsolete name `hot_standby`.
+        all.insert("wal_level".to_owned(), server.setting("wal_level").to_owned());
         let is_synchronous = self.patroni.as_ref().is_some_and(|patroni| patroni.durability() != Durability::Async);
         all.retain(|name, value| match name.as_str() {
             "synchronous_standby_names" => !is_synchronous && !value.is_empty(),

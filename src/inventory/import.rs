@@ -24,15 +24,15 @@ const LEFT_BEHIND: &str = "archive_ cluster_name config_file data_directory dyna
 const GROUPS: [&str; 6] = ["", "parameters", "extensions", "roles", "tablespaces", "databases"];
 
 /// One line of the section `postgresql`.
-struct Entry {
-    group: &'static str,
-    text: String,
+pub(super) struct Entry {
+    pub(super) group: &'static str,
+    pub(super) text: String,
     /// Why the inventory's rules have rejected it.
     rejection: Option<String>,
 }
 
 /// Quotes a text for YAML. Only letters, digits and printable ASCII stay as they are, so that it remains one line.
-fn quoted(text: &str) -> String {
+pub(super) fn quoted(text: &str) -> String {
     let mut result = String::from('"');
     for letter in text.chars() {
         match letter {
@@ -146,7 +146,7 @@ fn database(catalog: &Catalog, database: &SourceDatabase, cluster_locale: &[Stri
     item(&database.name, [format!("owner: {}", quoted(&database.owner))].into_iter().chain(locale).chain(extensions))
 }
 
-fn entries(catalog: &Catalog) -> Vec<Entry> {
+pub(super) fn entries(catalog: &Catalog) -> Vec<Entry> {
     let template = catalog.databases.iter().find(|database| database.name == "template0");
     let cluster_locale = template.map(locale).unwrap_or_default();
     let has_md5 = catalog.roles.iter().any(|role| {

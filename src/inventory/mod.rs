@@ -9,6 +9,7 @@
 //! knows the inventory's YAML.
 
 mod addresses;
+mod adopted;
 mod build;
 mod code;
 mod diagnostic;
@@ -42,6 +43,7 @@ mod value;
 use std::path::Path;
 
 pub use addresses::Resolver;
+pub use adopted::{AdoptionChoices, describe, existing_secrets};
 pub use code::Code;
 pub use diagnostic::{Diagnostics, Finding};
 pub use flat::{cluster_settings, flatten, is_local_key};

@@ -11,6 +11,7 @@ mod collect;
 mod damage;
 mod error;
 mod event;
+pub mod existing;
 mod fitness;
 mod healthy;
 mod held_secrets;

@@ -5,6 +5,7 @@
 
 mod action;
 pub mod admission;
+pub mod adoption;
 mod altered;
 mod auth;
 mod chunked_requests;

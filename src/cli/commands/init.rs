@@ -51,11 +51,11 @@ pub(crate) struct Init {
     nodes: Vec<String>,
 }
 
-fn address(text: &str) -> Result<Host, Message> {
+pub(super) fn address(text: &str) -> Result<Host, Message> {
     text.parse().map_err(|reason: Message| msg!("invalid address `{text}`: {reason}"))
 }
 
-fn node(name: &str, address_text: &str) -> Result<(NodeName, Host), Message> {
+pub(super) fn node(name: &str, address_text: &str) -> Result<(NodeName, Host), Message> {
     let name = NodeName::new(name).map_err(|error| msg!("invalid node name `{name}`: {error}"))?;
     Ok((name, address(address_text)?))
 }
@@ -113,14 +113,14 @@ impl Init {
             have_pooler: self.pgbouncer,
         })
     }
+}
 
-    /// Returns the entry address that the options name, if any.
-    fn entry(&self, hosts: &Hosts) -> Result<Option<EntryAddress>, Message> {
-        match (self.vip.as_deref().map(|text| vip(text, hosts)).transpose()?, &self.balancer) {
-            (Some(EntryAddress::Vip(_)), Some(_)) => Err(msg!("a cluster cannot have both a VIP and a load balancer")),
-            (_, Some(host)) => balancer(host).map(Some),
-            (entry, None) => Ok(entry),
-        }
+/// Returns the entry address that the options `--vip` and `--balancer` name, if any.
+pub(super) fn entry(address: Option<&str>, host: Option<&str>, hosts: &Hosts) -> Result<Option<EntryAddress>, Message> {
+    match (address.map(|text| vip(text, hosts)).transpose()?, host) {
+        (Some(EntryAddress::Vip(_)), Some(_)) => Err(msg!("a cluster cannot have both a VIP and a load balancer")),
+        (_, Some(host)) => balancer(host).map(Some),
+        (entry, None) => Ok(entry),
     }
 }
 
@@ -155,7 +155,7 @@ struct Answers {
 /// Asks for what was left out, if there is a terminal to ask at.
 async fn completed(context: &Context, verb: &Init) -> Result<Answers, Failure> {
     let mut hosts = verb.hosts().map_err(usage)?;
-    let entry = verb.entry(&hosts).map_err(usage)?;
+    let entry = entry(verb.vip.as_deref(), verb.balancer.as_deref(), &hosts).map_err(usage)?;
     let (mut name, mut user, mut key) = (verb.name.clone(), verb.user.clone(), verb.key.clone());
     let asks = hosts.database.is_empty() || entry.is_none();
     if asks && !context.can_ask() {
@@ -206,7 +206,7 @@ async fn ask_for_entry(context: &Context, hosts: &Hosts) -> Result<EntryAddress,
 }
 
 /// Shows the keys of hosts that ssh does not know yet; returns them if they are the right ones.
-async fn pinned(context: &Context, cluster: &Cluster) -> BTreeMap<NodeName, String> {
+pub(super) async fn pinned(context: &Context, cluster: &Cluster) -> BTreeMap<NodeName, String> {
     if !context.can_ask() {
         return BTreeMap::new();
     }
@@ -230,10 +230,13 @@ async fn pinned(context: &Context, cluster: &Cluster) -> BTreeMap<NodeName, Stri
     }
 }
 
-/// Writes the starter inventory, its secrets and a `.gitignore` line; never over anything.
-pub(crate) fn run(context: &Context, verb: &Init) -> Result<ExitCode, Failure> {
-    let secrets_path = context.inventory.with_extension("secrets.yml");
-    for path in [&context.inventory, &secrets_path] {
+fn secrets_path(context: &Context) -> PathBuf {
+    context.inventory.with_extension("secrets.yml")
+}
+
+/// Fails if the inventory or its secrets file exists.
+pub(super) fn refuse_existing_files(context: &Context) -> Result<(), Failure> {
+    for path in [&context.inventory, &secrets_path(context)] {
         if path.exists() {
             return Err(Failure::usage(
                 msg!("{path} already exists", path = path.display()),
@@ -243,6 +246,12 @@ pub(crate) fn run(context: &Context, verb: &Init) -> Result<ExitCode, Failure> {
             ));
         }
     }
+    Ok(())
+}
+
+/// Writes the starter inventory, its secrets and a `.gitignore` line; never over anything.
+pub(crate) fn run(context: &Context, verb: &Init) -> Result<ExitCode, Failure> {
+    refuse_existing_files(context)?;
     let Answers { name, hosts, entry, user, key } = signals::block_on(completed(context, verb))?;
     let mut login = Login { user: user.as_deref(), key: key.as_deref(), ..Login::default() };
     let text = inventory::starter(&name, &hosts, &entry, &login);
@@ -250,26 +259,33 @@ pub(crate) fn run(context: &Context, verb: &Init) -> Result<ExitCode, Failure> {
     let cluster = inventory::parse_with(&text, &context.inventory, &inventory::resolve)?;
     login.host_keys = signals::block_on(async { Ok(pinned(context, &cluster).await) })?;
     let text = inventory::starter(&name, &hosts, &entry, &login);
-    let secrets_text = inventory::new_secrets_file(&SecretName::BUILT_IN)?;
-    create(&secrets_path, &secrets_text, 0o600)?;
-    create(&context.inventory, &text, 0o644)?;
+    create_files(context, &text, inventory::new_secrets_file(&SecretName::BUILT_IN)?.as_bytes())?;
+    context.next("check");
+    let (shown, secrets) = (context.inventory.display().to_string(), secrets_path(context).display().to_string());
+    context.result(&serde_json::json!({"inventory": shown, "secrets_file": secrets}))
+}
+
+/// Creates the inventory, its secrets file, the schema and a line in `.gitignore`.
+pub(super) fn create_files(context: &Context, text: &str, secrets: &[u8]) -> Result<(), Failure> {
+    let secrets_path = secrets_path(context);
+    create(&secrets_path, secrets, 0o600)?;
+    create(&context.inventory, text.as_bytes(), 0o644)?;
     // The inventory's first line names it to editors; one that is there may belong to other inventories too.
     let schema = context.inventory.with_file_name("quorate.schema.json");
     if !schema.exists() {
-        create(&schema, &super::generate::schema_text()?, 0o644)?;
+        create(&schema, super::generate::schema_text()?.as_bytes(), 0o644)?;
     }
     ignore(&secrets_path)?;
     let (shown, secrets) = (context.inventory.display(), secrets_path.display());
     context.remark(msg!("created {inventory} and {secrets}", inventory = shown));
     context.hint(msg!("Keep a copy of the secrets file in a safe place. It has mode 0600 and is ignored by git."));
-    context.next("check");
-    context.result(&serde_json::json!({"inventory": shown.to_string(), "secrets_file": secrets.to_string()}))
+    Ok(())
 }
 
-fn create(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {
+fn create(path: &Path, content: &[u8], mode: u32) -> Result<(), Failure> {
     let failed = |error: std::io::Error| Failure::unwritable(path, &error);
     let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
-    std::io::Write::write_all(&mut file, text.as_bytes()).map_err(failed)
+    std::io::Write::write_all(&mut file, content).map_err(failed)
 }
 
 /// Sees to it that git does not take the secrets file.

@@ -1,5 +1,6 @@
 //! The list of commands. Each file defines the options of a command, calls the library and prints the result.
 
+mod adopt;
 mod apply;
 mod backup;
 mod bundle;
@@ -107,6 +108,8 @@ pub(super) enum Command {
     /// Remove nodes from a running cluster
     #[command(subcommand)]
     Node(node::Node),
+    /// Take over a running cluster or a single server where it stands
+    Adopt(adopt::Adopt),
     /// Move an existing database into a new cluster
     #[command(subcommand)]
     Migrate(migrate::Migrate),
@@ -191,6 +194,7 @@ impl Command {
             Self::Resume(verb) => pause::resume(context, &verb),
             Self::Reinit(verb) => reinit::run(context, &verb),
             Self::Node(verb) => node::run(context, &verb),
+            Self::Adopt(verb) => adopt::run(context, &verb),
             Self::Migrate(verb) => migrate::run(context, &verb),
             Self::Site(verb) => site::run(context, &verb),
             Self::Drill(verb) => drill::run(context, &verb),

@@ -289,6 +289,11 @@ pub(super) fn clients_authority(cluster: &Cluster) -> Option<(&'static str, &'st
     Some((CLIENTS_AUTHORITY, own.or_else(none)?))
 }
 
+/// Returns the defaults for a major version. The values that depend on the hosts are those of the smallest possible host.
+pub fn default_parameters(major: u16) -> Vec<Parameter> {
+    derived(Sizing { major, ..Sizing::of(0, None) })
+}
+
 /// The parameters that quorate may give a cluster by itself.
 fn own_parameters() -> impl Iterator<Item = String> {
     let fixed = ENCRYPTION.iter().chain(&ARCHIVING).map(|(name, ..)| (*name).to_owned());

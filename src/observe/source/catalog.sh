@@ -1,4 +1,4 @@
-# Runs the query $2 on the server with the port $1, and the query $3 in each of its databases. It exits with 3 if no such server runs.
+# Runs the query $2 on the server with the port $1, and any query $3 in each of its databases. It exits with 3 if no such server runs.
 for process in /proc/[0-9]*; do
     { read -r name <"$process/comm"; } 2>/dev/null || continue
     case $name in postgres | postmaster) ;; *) continue ;; esac
@@ -19,6 +19,7 @@ cd / || exit 1
 query() { PGDATABASE=$1 runuser -u "$owner" -- "$psql" -XAtqw -v ON_ERROR_STOP=1 -c "$2" </dev/null; }
 
 query postgres "$2" || exit 1
+[ -n "$3" ] || exit 0
 names=$(query postgres "SELECT translate(encode(convert_to(datname, 'UTF8'), 'base64'), E'\\n', '')
     FROM pg_database WHERE datallowconn AND datconnlimit <> -2") || exit 1
 for encoded in $names; do

@@ -14,6 +14,9 @@ use crate::message::{Message, ToMessage, msg};
 use crate::plan::Hosts;
 use crate::plan::migration::{Inspection, SOURCE};
 
+/// Runs a query on a server, and optionally another one in each of its databases.
+pub(super) const QUERY_SCRIPT: &str = include_str!("catalog.sh");
+
 /// The exit code of `catalog.sh` if no server has the port.
 const NOT_RUNNING: i32 = 3;
 
@@ -23,7 +26,7 @@ pub struct Source {
     data_dir: String,
 }
 
-async fn run(host: &Host, command: Command) -> Result<String, Message> {
+pub(super) async fn run(host: &Host, command: Command) -> Result<String, Message> {
     let output = host.run(&command).await.map_err(|error| error.to_message())?;
     if output.success() { Ok(output.text()) } else { Err(Message::verbatim(output.errors())) }
 }
@@ -81,7 +84,7 @@ impl Source {
     }
 }
 
-async fn catalog(host: &Host, port: u16, password: Option<&Secret>) -> Result<Catalog, Box<Finding>> {
+pub(super) async fn catalog(host: &Host, port: u16, password: Option<&Secret>) -> Result<Catalog, Box<Finding>> {
     let fail = |text: Message, hint: Message| Box::new(Finding::down(SOURCE, &host.name, text).remedy(hint));
     let unreadable = |error: Message| {
         let hint = msg!(
@@ -89,10 +92,9 @@ async fn catalog(host: &Host, port: u16, password: Option<&Secret>) -> Result<Ca
         );
         fail(msg!("could not read the catalog: {error}"), hint)
     };
-    let mut command =
-        Command::new("source-catalog", msg!("reading the catalog of the source"), include_str!("catalog.sh"))
-            .args([&port.to_string(), include_str!("catalog.sql"), include_str!("contents.sql")])
-            .timeout(Duration::from_secs(1800));
+    let mut command = Command::new("source-catalog", msg!("reading the catalog of the source"), QUERY_SCRIPT)
+        .args([&port.to_string(), include_str!("catalog.sql"), include_str!("contents.sql")])
+        .timeout(Duration::from_secs(1800));
     if let Some(password) = password {
         command = command.variable("PGPASSWORD", password.expose());
     }
@@ -130,7 +132,7 @@ async fn catalog(host: &Host, port: u16, password: Option<&Secret>) -> Result<Ca
     Ok(catalog)
 }
 
-async fn origins(host: &Host, paths: Vec<String>) -> Result<BTreeMap<String, FileOrigin>, Message> {
+pub(super) async fn origins(host: &Host, paths: Vec<String>) -> Result<BTreeMap<String, FileOrigin>, Message> {
     let command =
         Command::new("file-origins", msg!("finding the packages of the extensions"), include_str!("origins.sh"));
     let output = run(host, command.args(&paths).timeout(Duration::from_secs(300))).await?;
@@ -143,7 +145,7 @@ async fn origins(host: &Host, paths: Vec<String>) -> Result<BTreeMap<String, Fil
 }
 
 /// Returns whether a role's stored password is this one. The host computes the MD5 hash.
-async fn has_password(host: &Host, role: &str, stored: &str, password: &Secret) -> bool {
+pub(super) async fn has_password(host: &Host, role: &str, stored: &str, password: &Secret) -> bool {
     let Some(hash) = stored.strip_prefix("md5") else {
         return Verifier::new(stored.to_owned()).accepts(password.expose());
     };

@@ -47,15 +47,6 @@ pub(super) fn no_source() -> Failure {
 }
 
 impl Inspect {
-    fn password(&self) -> Result<Option<Secret>, Failure> {
-        let Some(path) = &self.password_file else { return Ok(None) };
-        let text = std::fs::read_to_string(path).map_err(|error| {
-            let problem = msg!("cannot read {path}: {error}", path = path.display(), error = error.to_string());
-            Failure::usage(problem, msg!("Name a file that contains only the password."))
-        })?;
-        Ok(Some(Secret::new(text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned())))
-    }
-
     /// Returns the cluster with the source that the options name. Its data directory is not known yet.
     fn with_source(&self, context: &Context, text: &str) -> Result<Cluster, Failure> {
         let host = self.host.clone().ok_or_else(no_source)?;
@@ -80,7 +71,8 @@ pub(super) fn run(context: &Context, options: &Inspect) -> Result<ExitCode, Fail
             msg!("Add the host to `migrate.source`, or remove the sections `migrate` and `postgresql` to start again.");
         return Err(Failure::usage(msg!("{host} is not in `migrate.source`"), hint));
     }
-    let (secrets, password) = (Context::secrets(&cluster)?, options.password()?);
+    let (secrets, password) =
+        (Context::secrets(&cluster)?, options.password_file.as_deref().map(files::password).transpose()?);
     sudo::ready(&cluster)?;
     sudo::ready(&cluster.with_source_hosts())?;
     let inspect = async {
