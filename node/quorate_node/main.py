@@ -1,7 +1,7 @@
 """The subcommands of the node program. Each imports only the modules that it needs.
 
     serve MARK                      answer quorate's requests for the duration of one command
-    task                            perform one backup, restore, extract, upgrade or site request of quorate
+    task                            perform one step of a backup or a workflow
     backup SETTINGS... COMMAND...   the commands of /usr/local/sbin/quorate-backup
     slots DATA SOCKET [VERSION]     maintain the replication slots (quorate-slots.service)
     site-guard EVENT DATA URLS URLS fail if the other site has replaced this one (/etc/patroni/site-guard.py)

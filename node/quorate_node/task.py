@@ -50,6 +50,10 @@ def perform(node: str, task: TaskRequest) -> object:
         from .sites import steps
 
         return steps.perform(task["site"])
+    if "adoption" in task:
+        from .adoption.steps import perform as perform_adoption
+
+        return perform_adoption(task["adoption"])
     if not os.path.exists(CONFIGURATION):
         raise texts.Refusal("not_set_up")
     site = Site(node, configured_directory("bin_dir"))

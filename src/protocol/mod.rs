@@ -1,6 +1,7 @@
 //! The requests to the node program in `node/`, and its responses. `node/quorate_node/protocol.py` is generated from these
 //! types, and the tests of both sides read the examples in `node/tests/examples/`.
 
+mod adoption;
 mod client;
 mod extract;
 mod jobs;
@@ -20,6 +21,7 @@ mod validation;
 
 use std::collections::BTreeMap;
 
+pub use adoption::*;
 pub use client::*;
 pub use extract::*;
 pub use jobs::{JobDefinition, JobOperation, JobProgram, JobProgress, JobState, JobStatus};

@@ -21,6 +21,14 @@ macro_rules! files {
 /// The files of the package, except those with only types.
 const FILES: &[(&str, &str)] = files![
     "__init__",
+    "adoption/__init__",
+    "adoption/keep",
+    "adoption/server",
+    "adoption/state",
+    "adoption/steps",
+    "adoption/store",
+    "adoption/switch",
+    "adoption/units",
     "backup/__init__",
     "backup/check",
     "backup/expire",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ExtractRequest, RestoreStep, SiteStep, UpgradeStep};
+use super::{AdoptionStep, ExtractRequest, RestoreStep, SiteStep, UpgradeStep};
 use crate::message::{Message, ToMessage};
 
 /// The request of a task.
@@ -23,6 +23,8 @@ pub enum TaskRequest {
     Site(SiteStep),
     /// One step of an extraction.
     Extract(ExtractRequest),
+    /// One step of an adoption.
+    Adoption(AdoptionStep),
 }
 
 /// The query to run on a restored copy.

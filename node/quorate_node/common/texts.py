@@ -397,6 +397,20 @@ TEXTS = {
         "the other site was promoted, so this site no longer writes to the backup repository",
         "Run `quorate status` to see the next step.",
     ),
+    # Adoptions.
+    "adoption_not_paused": Text(
+        "Patroni is not in maintenance mode, so stopping it would stop PostgreSQL",
+        "Do not run `patronictl resume` during an adoption.",
+    ),
+    "adoption_vip_held": Text(
+        "another host still answers for the VIP {vip}",
+        "Stop keepalived on that host, and check with `ip address` that the VIP is gone.",
+    ),
+    "adoption_patroni_silent": Text("Patroni has not started its REST API", "Run `journalctl -u {unit}` on the node to see why."),
+    "adoption_files_missing": Text(
+        "the files of the adoption are missing in {path}",
+        "If the host was replaced, power it off, and add `--skip-unreachable` with its name.",
+    ),
 }
 
 # The messages that `report` has printed. A task returns them to quorate.

@@ -1,0 +1,1 @@
+"""The steps of `quorate adopt`. design/adoption.md explains them."""

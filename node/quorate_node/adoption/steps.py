@@ -1,0 +1,100 @@
+"""Performs one step. The steps of a host exclude each other, because a step continues when quorate is killed."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import signal
+
+from ..common import network, texts
+from . import keep, state, store, units
+from .server import Server
+from .switch import Switch, is_paused
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ..protocol import AdoptionStatus, AdoptionStep, AdoptionStepStore, Sessions, StoreKeys
+    from .state import Manifest
+
+SESSIONS = """
+SELECT json_build_object(
+    'source', (SELECT sender_host FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+    'clients', ARRAY(
+        SELECT DISTINCT coalesce(host(client_addr), 'localhost') FROM pg_stat_activity
+        WHERE backend_type IN ('client backend', 'walsender') AND datname IS NOT NULL
+            AND (client_addr IS NOT NULL OR usename <> 'postgres')))
+"""
+
+
+def status(manifest: Manifest) -> AdoptionStatus:
+    plan, patroni = manifest["plan"], Switch(manifest, "patroni")
+    sides = {service["service"]: state.side(service["service"]) for service in plan["services"]}
+    return {
+        "sides": {name: side for name, side in sides.items() if side},
+        "old_services": [service["service"] for service in plan["services"] if service["old_units"]],
+        "server": patroni.server.state() if patroni.server else None,
+        "is_patroni_unpaused": bool(patroni.server and patroni.is_active() and not is_paused(patroni.server)),
+        "is_patroni_running": patroni.is_active(),
+        "has_vip": bool(plan["vip"] and network.is_local(plan["vip"])),
+    }
+
+
+def use_store(manifest: Manifest, server: Server, step: AdoptionStepStore) -> StoreKeys:
+    side, change = step["side"], step["change"]
+    changes: dict[str, object] = {}
+    if change["kind"] == "pause":
+        changes = {"pause": True}
+    elif change["kind"] == "resume":
+        changes = {"config": manifest["settings"][side]}
+    elif change["kind"] == "seed":
+        changes = {"config": {**manifest["settings"][side], "pause": True}, "initialize": server.system_identifier()}
+        changes.update(sync=change["sync"], primary=change["primary"])
+    keys = store.request(manifest, side, **changes)
+    return {"is_paused": bool(keys["config"].get("pause")), "leader": keys["leader"], "sync": keys["sync"], "members": keys["members"]}
+
+
+def on_server(manifest: Manifest, server: Server, step: AdoptionStep) -> object:
+    if step["kind"] == "store":
+        return use_store(manifest, server, step)
+    if step["kind"] == "sessions":
+        sessions: Sessions = server.connect().select(SESSIONS)
+        server.remove_marked_lines(server.plan["hba_file"])
+        return sessions
+    if step["kind"] == "start_primary":
+        server.start()
+    elif step["kind"] == "pin_standbys":
+        server.pin_standbys()
+    elif step["kind"] == "unpin_standbys":
+        server.unpin_standbys(server.main_file if state.side("patroni") == "new" else server.plan["config_file"])
+    elif step["kind"] == "reload_patroni":
+        for unit in filter(units.is_active, Switch(manifest, "patroni").units(state.side("patroni") or "new")):
+            if pid := int(units.show(unit, "MainPID")):
+                os.kill(pid, signal.SIGHUP)
+    return None
+
+
+def perform(step: AdoptionStep) -> object:
+    os.makedirs("/run/quorate", exist_ok=True)
+    with open("/run/quorate/adoption.lock", "ab") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        manifest = state.load()
+        if step["kind"] == "keep_old":
+            keep.keep_old(step["plan"])
+        elif not manifest:
+            if step["kind"] not in ("status", "discard", "finish"):
+                raise texts.Refusal("adoption_files_missing", state.ROOT)
+        elif step["kind"] == "status":
+            return status(manifest)
+        elif step["kind"] == "keep_new":
+            keep.keep_new(manifest)
+        elif step["kind"] == "discard":
+            keep.discard(manifest)
+        elif step["kind"] == "finish":
+            keep.finish(manifest)
+        elif step["kind"] == "stop":
+            Switch(manifest, step["service"]).stop()
+        elif step["kind"] == "switch":
+            Switch(manifest, step["service"]).perform(step["to"], step["awaits_release"])
+        elif plan := manifest["plan"]["server"]:
+            return on_server(manifest, Server(plan), step)
+        return None
