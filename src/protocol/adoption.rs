@@ -15,6 +15,17 @@ pub enum Side {
     New,
 }
 
+impl Side {
+    /// Returns the other side.
+    #[must_use]
+    pub const fn other(self) -> Self {
+        match self {
+            Self::Old => Self::New,
+            Self::New => Self::Old,
+        }
+    }
+}
+
 /// A service that changes sides as a whole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -66,8 +77,6 @@ pub enum AdoptionStep {
         /// Whether the start waits until no host answers for the VIP.
         awaits_release: bool,
     },
-    /// Makes Patroni write PostgreSQL's files, and find the parameters that need a restart.
-    ReloadPatroni,
     /// Returns the [`Sessions`] of the running PostgreSQL.
     Sessions,
     /// Removes the traces of the adoption from a host whose services are on the old side.
@@ -170,10 +179,8 @@ pub struct AdoptedServer {
 /// How far a host has come.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdoptionStatus {
-    /// The side of each service. One that is between the sides is missing.
-    pub sides: BTreeMap<AdoptedService, Side>,
-    /// The services that the old side runs on this host.
-    pub old_services: Vec<AdoptedService>,
+    /// The services that at least one side runs on this host.
+    pub services: BTreeMap<AdoptedService, ServiceSides>,
     /// The host's PostgreSQL, unless it has none.
     pub server: Option<ServerState>,
     /// Whether the Patroni of either side is running.
@@ -182,6 +189,15 @@ pub struct AdoptionStatus {
     pub is_patroni_unpaused: bool,
     /// Whether the host has the VIP.
     pub has_vip: bool,
+}
+
+/// The sides of one service on a host.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceSides {
+    /// The side whose files are in place; `None` between the two.
+    pub current: Option<Side>,
+    /// The sides that run the service on this host.
+    pub runs_on: Vec<Side>,
 }
 
 /// The state of a PostgreSQL, by its files and processes.

@@ -19,9 +19,6 @@ if TYPE_CHECKING:
 
 UNITS = "/etc/systemd/system"
 
-# The entries of /var/lib/quorate that make a host a node. The history and the list of created accounts stay after an undo.
-OWNERSHIP = ("cluster", "begun", "written", "staged")
-
 SLOTS = "SELECT slot_name FROM pg_replication_slots"
 
 
@@ -110,16 +107,11 @@ def discard(manifest: Manifest) -> None:
         for link, target in service["links"].items():
             if os.path.islink(link) and os.readlink(link) == target:
                 state.copy(state.kept("old", link), link)
-    for unit in plan["masked_units"]:
-        state.copy(state.kept("old", f"{UNITS}/{unit}"), f"{UNITS}/{unit}")
     shutil.rmtree(f"{plan['etcd_directory']}/member.new", ignore_errors=True)
     state.restore_attributes(manifest["directories"]["old"])
     for directory in sorted(set(plan["directories"]) - set(manifest["directories"]["old"]), reverse=True):
         with contextlib.suppress(OSError):  # It is not empty.
             os.rmdir(directory)
-    units.systemctl("daemon-reload")
-    for name in OWNERSHIP:
-        state.remove(f"{os.path.dirname(state.ROOT)}/{name}")
     state.remove(f"{state.ROOT}/manifest.json")
     shutil.rmtree(state.ROOT)
 

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import fcntl
 import os
-import signal
 
 from ..common import network, texts
-from . import keep, state, store, units
+from . import keep, state, store
 from .server import Server
 from .switch import Switch, is_paused
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from ..protocol import AdoptionStatus, AdoptionStep, AdoptionStepStore, Sessions, StoreKeys
+    from ..protocol import AdoptedService, AdoptionStatus, AdoptionStep, AdoptionStepStore, ServiceSides, Sessions, Side, StoreKeys
     from .state import Manifest
+
+SIDES: tuple[Side, Side] = ("old", "new")
 
 SESSIONS = """
 SELECT json_build_object(
@@ -28,10 +29,12 @@ SELECT json_build_object(
 
 def status(manifest: Manifest) -> AdoptionStatus:
     plan, patroni = manifest["plan"], Switch(manifest, "patroni")
-    sides = {service["service"]: state.side(service["service"]) for service in plan["services"]}
+    services: dict[AdoptedService, ServiceSides] = {}
+    for name in (service["service"] for service in plan["services"]):
+        if runs_on := [side for side in SIDES if Switch(manifest, name).units(side)]:
+            services[name] = {"current": state.side(name), "runs_on": runs_on}
     return {
-        "sides": {name: side for name, side in sides.items() if side},
-        "old_services": [service["service"] for service in plan["services"] if service["old_units"]],
+        "services": services,
         "server": patroni.server.state() if patroni.server else None,
         "is_patroni_unpaused": bool(patroni.server and patroni.is_active() and not is_paused(patroni.server)),
         "is_patroni_running": patroni.is_active(),
@@ -66,10 +69,6 @@ def on_server(manifest: Manifest, server: Server, step: AdoptionStep) -> object:
         server.pin_standbys()
     elif step["kind"] == "unpin_standbys":
         server.unpin_standbys(server.main_file if state.side("patroni") == "new" else server.plan["config_file"])
-    elif step["kind"] == "reload_patroni":
-        for unit in filter(units.is_active, Switch(manifest, "patroni").units(state.side("patroni") or "new")):
-            if pid := int(units.show(unit, "MainPID")):
-                os.kill(pid, signal.SIGHUP)
     return None
 
 

@@ -53,7 +53,10 @@ class Switch:
         self.server = Server(self.plan["server"]) if self.plan["server"] and name == "patroni" else None
 
     def units(self, side: Side) -> list[str]:
-        return self.service["old_units"] if side == "old" else [self.service["unit"]] if self.service["files"] else []
+        if side == "old":
+            return self.service["old_units"]
+        # The final `apply` makes an empty host a replica.
+        return [self.service["unit"]] if self.service["files"] and (self.server or self.name != "patroni") else []
 
     def is_active(self) -> bool:
         return any(map(units.is_active, {*self.units("old"), *self.units("new")}))
@@ -79,10 +82,6 @@ class Switch:
 
     def perform(self, to: Side, awaits_release: bool) -> None:
         """The two sides' keepaliveds ignore each other. With `awaits_release`, the service starts when no host answers for the VIP."""
-        if self.name == "patroni" and not self.server:
-            # The final `apply` makes an empty host a replica.
-            state.set_side(self.name, to)
-            return
         if state.side(self.name) != to:
             if self.server and self.server.pid() and to == "new":
                 self.server.connect()

@@ -90,7 +90,7 @@ def patroni_program(unit: str) -> PatroniProgram:
             working_directory = os.readlink(f"{directory}/cwd")
             return {
                 "python": os.path.join(working_directory, shutil.which(python, path=environment.get("PATH")) or python),
-                "configuration": os.path.normpath(os.path.join(working_directory, arguments[-1])),
+                "configuration": os.path.realpath(os.path.join(working_directory, arguments[-1])),
                 "environment": environment,
             }
     raise OSError(f"{unit} runs no Patroni with a configuration file")
