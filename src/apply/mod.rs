@@ -41,6 +41,7 @@ pub use install::check::check;
 pub use install::forecast::preview;
 pub use operate::operate;
 pub use packages_error::PackageFailure;
+pub(crate) use phases::open_firewalls;
 pub use phases::{Options, apply, apply_stages};
 pub use reconnect::reconnect_pools;
 pub use record::forget_old;

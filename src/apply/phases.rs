@@ -205,6 +205,12 @@ async fn fetch<'a>(run: &Run<'a>) -> Result<(BuildPlan<'a>, Supplies), ApplyErro
 
 /// Opens the firewalls of a new cluster ahead of their actions, and tests the connections, so that no build is wasted.
 async fn connect_new_cluster(run: &Run<'_>, run_id: &str) -> Result<(), ApplyError> {
+    open_firewalls(run, run_id).await?;
+    connections::require(run).await
+}
+
+/// Performs the actions that open a firewall ahead of their place in the plan.
+pub(crate) async fn open_firewalls(run: &Run<'_>, run_id: &str) -> Result<(), ApplyError> {
     on_all(run.fleet, |host| async {
         for action in connections::openings(run) {
             if let Some(part) = action.parts().get(&host.name) {
@@ -214,8 +220,7 @@ async fn connect_new_cluster(run: &Run<'_>, run_id: &str) -> Result<(), ApplyErr
         }
         Ok(())
     })
-    .await?;
-    connections::require(run).await
+    .await
 }
 
 /// Installs packages and programs, then stages and validates the files. Returns a new observation if a package was installed in

@@ -234,7 +234,7 @@ pub async fn forget_old(operator: &Operator, fleet: &mut Fleet, events: &Events)
 }
 
 /// Records on every database node which settings and roles are about to change, for the next run if this one is interrupted.
-pub(super) async fn write_intent(run: &Run<'_>, begun: &PendingPatch) -> Result<(), ApplyError> {
+pub(crate) async fn write_intent(run: &Run<'_>, begun: &PendingPatch) -> Result<(), ApplyError> {
     let begun = serde_json::to_string(begun).map_err(|error| ApplyError::Bug(Message::verbatim(error)))?;
     let hosts = run.hosts_with(NodeRole::Database);
     on_hosts(hosts, |host| async { step(run.events, host, generations::begin(&begun)).await.map(drop) }).await

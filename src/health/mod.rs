@@ -62,7 +62,8 @@ pub use survey::{AddressFault, Disk, FileFault, Firewalls, Kernel, Listener, Sur
 pub use verifier::Verifier;
 pub use wal_position::WalPosition;
 pub use workflow::{
-    REBOOT_VALID_SECONDS, StoredWorkflow, UPGRADE_AWAITS_FINISH, UnfinishedWorkflow, WorkflowKind, WorkflowRecord,
+    ADOPTION_FINISHES, AWAITS_FINISH, REBOOT_VALID_SECONDS, StoredWorkflow, UnfinishedWorkflow, WorkflowKind,
+    WorkflowRecord,
 };
 
 use crate::cluster::{Cluster, NodeName, NodeRole};

@@ -21,11 +21,15 @@ words! {
         Promotion = "site promote",
         Rejoin = "site rejoin",
         Cutover = "migrate cutover",
+        Adoption = "adopt",
     }
 }
 
-/// The stage in which a major upgrade waits for `--finish` or `--undo`.
-pub const UPGRADE_AWAITS_FINISH: &str = "await-finish";
+/// The stage in which a major upgrade or an adoption waits for `--finish` or `--undo`.
+pub const AWAITS_FINISH: &str = "await-finish";
+
+/// The point of no return of an adoption.
+pub const ADOPTION_FINISHES: &str = "finish";
 
 /// The stored record. Every version must keep the fields except `data`, so that an earlier release can name the commands.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,7 +132,8 @@ impl UnfinishedWorkflow {
                 cluster.site.is_some()
             }
             Some(WorkflowKind::Cutover) => cluster.migrate.is_some(),
-            Some(WorkflowKind::Restore | WorkflowKind::Reboot | WorkflowKind::Upgrade) | None => true,
+            Some(WorkflowKind::Restore | WorkflowKind::Reboot | WorkflowKind::Upgrade | WorkflowKind::Adoption)
+            | None => true,
         }
     }
 
@@ -144,11 +149,26 @@ impl UnfinishedWorkflow {
 
     /// Returns whether it is a major upgrade whose new version serves clients.
     pub fn awaits_finish(&self) -> bool {
-        self.is_upgrade() && self.record.stage == UPGRADE_AWAITS_FINISH
+        self.is_upgrade() && self.record.stage == AWAITS_FINISH
+    }
+
+    /// Returns whether it is an adoption whose cluster runs quorate's services.
+    pub fn is_adopted(&self) -> bool {
+        self.kind() == Some(WorkflowKind::Adoption)
+            && [AWAITS_FINISH, ADOPTION_FINISHES].contains(&self.record.stage.as_str())
     }
 
     /// Names the workflow and its stage.
     pub fn description(&self) -> Message {
+        if self.is_adopted() {
+            return msg!("quorate has adopted the cluster, and the adoption waits to be finished");
+        }
+        if self.kind() == Some(WorkflowKind::Adoption) && self.record.data["is_prepared"] == true {
+            return msg!(
+                "`quorate adopt` has not finished (stage: {stage}), so automatic failover may be off",
+                stage = self.record.stage
+            );
+        }
         if self.awaits_finish() {
             return msg!("the major upgrade has succeeded, and waits to be finished");
         }
@@ -169,6 +189,9 @@ impl UnfinishedWorkflow {
             ),
             Some(resume) if self.awaits_finish() => msg!(
                 "When your applications work, run `quorate {resume}`. To return to the old version, run `quorate {cancel}`. Until then, quorate refuses other changes to the cluster."
+            ),
+            Some(resume) if self.is_adopted() && !cancel.is_empty() => msg!(
+                "When your applications work, run `quorate {resume}`. To return to the old services, run `quorate {cancel}`. Until then, quorate refuses other changes to the cluster."
             ),
             Some(resume) if cancel.is_empty() => {
                 msg!("If it is no longer running, run `quorate {resume}` to continue it.")

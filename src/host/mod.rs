@@ -51,6 +51,7 @@ pub use inventories::{GenerationRun, Listing, StoredInventory};
 pub use keys::{HostKey, unknown_keys};
 pub use lock::{Holder, break_lock, look};
 pub use login::{as_root, log_in};
+pub(crate) use node_program::NO_PYTHON;
 pub use node_program::task_command;
 pub use reach::{Unreachable, connect_all, connect_skipping, reached_nodes};
 pub use ssh::connect;

@@ -13,7 +13,7 @@ use crate::message::{Message, msg};
 use crate::protocol::{BackupTask, TaskRequest, program};
 
 /// The exit code of `start-node.sh` on a host without Python 3.9 or later.
-pub(super) const NO_PYTHON: i32 = 94;
+pub(crate) const NO_PYTHON: i32 = 94;
 
 /// Checks the interpreter before it reads any input, so that the next one can be tried. Debian's python3-minimal has no `json`.
 /// The higher threshold avoids garbage collections while modules are imported.

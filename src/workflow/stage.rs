@@ -136,6 +136,14 @@ impl<W: Workflow, S: Stage<W>> AnyStage<W> for S {
 /// A list of stages. `stages![First, Second]` creates one.
 pub struct Stages<W: Workflow>(pub(super) Vec<Box<dyn AnyStage<W>>>);
 
+impl<W: Workflow> Stages<W> {
+    /// Appends further stages.
+    pub(super) fn then(mut self, later: Self) -> Self {
+        self.0.extend(later.0);
+        self
+    }
+}
+
 macro_rules! stages {
     ($($stage:expr),* $(,)?) => { $crate::workflow::Stages(vec![$(Box::new($stage)),*]) };
 }

@@ -81,6 +81,8 @@ fn example(condition: Condition) -> Example {
         Condition::Promotion => unfinished(tokyo(), "site promote", "switch"),
         Condition::Rejoin => unfinished(tokyo(), "site rejoin", "fence"),
         Condition::Cutover => unfinished(migrating(), "migrate cutover", "switch"),
+        Condition::Adoption => unfinished(cluster(3), "adopt", "etcd"),
+        Condition::AdoptionAwaitsFinish => unfinished(cluster(3), "adopt", "await-finish"),
         Condition::NewerRelease => (cluster(3), recorded(2, "other", "x"), "change.workflow", "Use that release"),
     };
     Example { cluster, state, candidate: (condition == Condition::HeldCandidate).then(|| name("db03")), id, hint }
@@ -157,7 +159,8 @@ fn admitted_commands_lead_from_every_condition_to_a_plain_cluster() {
     // The user ends these without a command: by restoring the section of the inventory, and by using the newer release.
     let conditions =
         Condition::ALL.into_iter().filter(|one| ![Condition::UndeclaredStandby, Condition::NewerRelease].contains(one));
-    let is_workflow = |condition: &Condition| (Condition::Restore..=Condition::Cutover).contains(condition);
+    let is_workflow =
+        |one: &Condition| (Condition::Restore..=Condition::Cutover).contains(one) || *one >= Condition::Adoption;
     let is_upgrade = |condition: &Condition| [Condition::Upgrade, Condition::UpgradeAwaitsFinish].contains(condition);
     let conditions: Vec<_> = conditions.map(|condition| example(condition).conditions().present).collect();
     for first in &conditions {
@@ -176,7 +179,10 @@ fn admitted_commands_lead_from_every_condition_to_a_plain_cluster() {
 fn a_failover_is_refused_only_for_a_held_node_or_a_possible_second_writer() {
     let refusing =
         Condition::ALL.into_iter().filter(|condition| decide(Command::Failover, *condition) == Decision::Refuse);
-    assert_eq!(refusing.collect::<Vec<_>>(), [Condition::Fenced, Condition::UnknownRole, Condition::HeldCandidate]);
+    assert_eq!(
+        refusing.collect::<Vec<_>>(),
+        [Condition::Fenced, Condition::UnknownRole, Condition::HeldCandidate, Condition::Adoption]
+    );
 
     let Example { cluster, state, .. } = example(Condition::UpgradeAwaitsFinish);
     // The Patroni of db02 has not stopped yet.

@@ -398,7 +398,7 @@ fn what_a_host_was_before_is_told() {
     let nodes = BTreeMap::from([("db01".to_owned(), ObservedNode::default())]);
     let found = &findings(&common::cluster(3), &others, &nodes)["data.others"];
     assert!(found.level == Level::Down && found.text.english().contains("17/main"), "{found:?}");
-    assert!(found.remedy.english().contains("cannot adopt"), "{found:?}");
+    assert!(found.remedy.english().contains("adopt inspect"), "{found:?}");
 }
 
 #[test]

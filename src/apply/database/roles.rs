@@ -55,6 +55,18 @@ pub(crate) async fn apply_all_roles(run: &Run<'_>) -> Result<(), ApplyError> {
     run_on_leader(run, msg!("creating or updating roles and databases"), &[script.expose(), &grants].concat()).await
 }
 
+/// Creates or updates some roles on a primary that no Patroni of quorate manages yet.
+pub(crate) async fn apply_on(run: &Run<'_>, primary: &Host, roles: &[&str]) -> Result<(), ApplyError> {
+    let keys = roles.iter().map(|role| Object::Role(role).key()).collect();
+    let script = postgresql::roles_sql(&run.observation.desired.roles, &keys);
+    let title = msg!("creating or updating roles and databases");
+    if run_on_host(run, primary, title, script.expose()).await? {
+        Ok(())
+    } else {
+        Err(ApplyError::changed_since_planning())
+    }
+}
+
 /// Returns the SQL of each role and database. With PgBouncer, it leaves the correct passwords of the application roles alone: setting
 /// one again changes its salt, and PgBouncer could then not open server connections for the clients that are logged in.
 fn statements(run: &Run<'_>) -> Result<BTreeMap<String, Content>, ApplyError> {

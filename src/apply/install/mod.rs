@@ -7,7 +7,7 @@ mod build_job;
 mod build_tools;
 pub(super) mod bundle;
 pub(super) mod check;
-pub(super) mod forecast;
+pub(crate) mod forecast;
 mod openssl;
 pub(crate) mod os_update;
 mod packages;

@@ -51,14 +51,19 @@ pub(crate) const UNFIT: i32 = 93;
 
 /// Performs only the preparation of the hosts: packages, programs and directories. No file of a service is staged.
 pub(crate) async fn hosts_only(run: &Run<'_>) -> Result<(), ApplyError> {
-    supply::check_bundle(run.context, run.observation)?;
-    run.observation.permitted_packages(run.context)?;
-    let (order, supplies) = (fetch_programs(run).await?, supply::supplies(run).await?);
-    let programs = packages_and_programs(run, &supplies, order).await?;
+    let programs = fetch_and_install(run).await?;
     on_all(run.fleet, |host| async {
         if preparation(run.observation, host).is_some() { install_programs(run, host, &programs).await } else { Ok(()) }
     })
     .await
+}
+
+/// Installs the packages, and returns the programs.
+pub(crate) async fn fetch_and_install(run: &Run<'_>) -> Result<Programs, ApplyError> {
+    supply::check_bundle(run.context, run.observation)?;
+    run.observation.permitted_packages(run.context)?;
+    let (order, supplies) = (fetch_programs(run).await?, supply::supplies(run).await?);
+    packages_and_programs(run, &supplies, order).await
 }
 
 /// Installs the packages while the programs are being built, and returns the programs.

@@ -48,6 +48,8 @@ impl Condition {
             Some(WorkflowKind::Promotion) => Self::Promotion,
             Some(WorkflowKind::Rejoin) => Self::Rejoin,
             Some(WorkflowKind::Cutover) => Self::Cutover,
+            Some(WorkflowKind::Adoption) if workflow.is_adopted() => Self::AdoptionAwaitsFinish,
+            Some(WorkflowKind::Adoption) => Self::Adoption,
             None => Self::NewerRelease,
         }
     }
@@ -217,6 +219,8 @@ impl<'a> Conditions<'a> {
             | Condition::Promotion
             | Condition::Rejoin
             | Condition::Cutover
+            | Condition::Adoption
+            | Condition::AdoptionAwaitsFinish
             | Condition::NewerRelease
             | Condition::NoPrimarySite => return self.workflow(),
         };

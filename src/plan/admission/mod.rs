@@ -48,6 +48,9 @@ words! {
         SitePromote = "site promote",
         SiteRejoin = "site rejoin",
         Cutover = "migrate cutover",
+        Adopt = "adopt",
+        FinishAdoption = "adopt --finish",
+        UndoAdoption = "adopt --undo",
         Destroy = "destroy",
     }
 }
@@ -81,6 +84,8 @@ words! {
         NoPrimarySite = "An unfinished site switchover has left no site with a primary",
         HeldReplica = "An extraction has held a delayed replica",
         HeldReplicaAffected = "The command would replace or remove a held replica, or end its delay",
+        Adoption = "An adoption is unfinished",
+        AdoptionAwaitsFinish = "An adoption waits for `--finish`",
     }
 }
 
@@ -107,42 +112,45 @@ pub const fn decide(command: Command, condition: Condition) -> Decision {
         //                           |  StandbySite|  FollowsSource             |  Reboot      |  Promotion    |  NoPrimarySite
         //                           |  |  Fenced  |  |  UndeclaredStandby      |  |  Upgrade  |  |  Rejoin    |  |    HeldReplica
         //                           |  |  |  UnknownRole     |  CascadingReplica  |  |  UpgradeAwaitsFinish   |  |    |  HeldReplicaAffected
-        //                           |  |  |  |    |  |  |    |  |  Maintenance |  |  |  |     |  |  |  Cutover|  |    |  |
-        //                           |  |  |  |    |  |  |    |  |  |  StoppedForRestore |     |  |  |  |      |  |    |  |
-        //                           |  |  |  |    |  |  |    |  |  |  |  HeldCandidate  |     |  |  |  |      |  |    |  |
-        Command::Apply           => [E, o, W, E,   E, o, R,   E, E, R, R, o,    W, W, R, R,    W, W, W, W,     W, o,   o, R],
-        Command::Switchover      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, R],
-        Command::Failover        => [o, o, R, R,   o, o, o,   o, o, o, W, R,    W, W, W, W,    W, W, W, W,     W, o,   o, o],
-        Command::Restart         => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o],
-        Command::MinorUpgrade    => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o],
-        Command::Reboot          => [o, o, R, o,   o, o, o,   o, o, R, W, o,    R, E, R, R,    R, W, W, W,     R, o,   o, o],
-        Command::CancelReboot    => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, E, o, o,    o, o, o, o,     R, o,   o, o],
-        Command::Pause           => [o, o, R, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o],
-        Command::Resume          => [o, o, o, o,   o, o, o,   o, o, E, o, o,    o, o, R, o,    o, o, o, o,     W, o,   o, o],
-        Command::ReconnectPools  => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, o, o,    o, o, o, o,     W, o,   o, o],
-        Command::Reinit          => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R,   o, R],
-        Command::RemoveNode      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R,   o, R],
-        Command::RecoverEtcd     => [o, o, W, E,   o, o, o,   o, o, o, W, o,    W, W, W, W,    W, W, W, W,     W, o,   o, o],
-        Command::Drill           => [o, R, R, R,   o, R, o,   o, o, R, W, o,    W, W, W, W,    W, W, W, W,     W, o,   o, o],
-        Command::Backup          => [o, R, R, W,   o, R, o,   o, o, o, W, o,    W, o, o, o,    W, W, W, W,     W, o,   o, o],
-        Command::ExpireBackups   => [o, R, R, W,   o, R, o,   o, o, o, R, o,    R, o, R, W,    W, W, W, W,     R, o,   o, o],
-        Command::Restore         => [o, R, R, R,   o, R, o,   W, o, R, R, o,    E, R, R, R,    R, W, W, W,     R, o,   R, o],
-        Command::RestoreInPlace  => [o, R, R, R,   o, R, o,   W, o, R, E, o,    E, R, R, R,    R, W, W, W,     R, o,   R, o],
-        Command::RehearseRestore => [o, o, o, o,   o, o, o,   o, o, o, R, o,    o, o, o, o,    o, o, o, o,     W, o,   o, o],
-        Command::CancelRestore   => [o, o, o, o,   o, o, o,   o, o, o, E, E,    E, o, o, o,    o, o, o, o,     R, o,   o, o],
-        Command::ForgetRestore   => [o, o, o, o,   o, o, o,   o, o, o, o, o,    E, o, o, o,    o, o, o, o,     R, o,   o, o],
-        Command::Extract         => [o, o, o, o,   o, o, o,   o, o, o, R, o,    W, o, R, o,    o, o, o, o,     W, o,   o, o],
-        Command::ExtractInto     => [o, R, R, R,   o, R, R,   o, o, o, R, o,    W, W, R, W,    R, W, R, W,     W, o,   o, o],
-        Command::ReleaseReplica  => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, o, o,    o, o, o, o,     W, o,   E, E],
-        Command::MajorUpgrade    => [R, o, o, o,   R, o, o,   R, R, R, W, o,    R, R, E, E,    R, W, W, W,     R, o,   R, o],
-        Command::RehearseUpgrade => [o, o, o, o,   o, o, o,   o, o, R, W, o,    W, W, W, R,    W, W, W, W,     W, o,   o, o],
-        Command::FinishUpgrade   => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o,   o, o],
-        Command::UndoUpgrade     => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o,   o, o],
-        Command::SiteSwitchover  => [o, E, R, R,   o, o, o,   o, o, W, W, o,    R, R, R, R,    E, E, E, W,     R, E,   o, o],
-        Command::SitePromote     => [o, E, E, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E,   o, o],
-        Command::SiteRejoin      => [o, o, E, E,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E,   o, o],
-        Command::Cutover         => [o, o, o, o,   o, E, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, E,     W, o,   o, o],
-        Command::Destroy         => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, W, W,    o, o, o, o,     W, o,   W, o],
+        //                           |  |  |  |    |  |  |    |  |  Maintenance |  |  |  |     |  |  |  Cutover|  |    |  |    Adoption
+        //                           |  |  |  |    |  |  |    |  |  |  StoppedForRestore |     |  |  |  |      |  |    |  |    |  AdoptionAwaitsFinish
+        //                           |  |  |  |    |  |  |    |  |  |  |  HeldCandidate  |     |  |  |  |      |  |    |  |    |  |
+        Command::Apply           => [E, o, W, E,   E, o, R,   E, E, R, R, o,    W, W, R, R,    W, W, W, W,     W, o,   o, R,   R, R],
+        Command::Switchover      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, R,   R, W],
+        Command::Failover        => [o, o, R, R,   o, o, o,   o, o, o, W, R,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, W],
+        Command::Restart         => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, R],
+        Command::MinorUpgrade    => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, R],
+        Command::Reboot          => [o, o, R, o,   o, o, o,   o, o, R, W, o,    R, E, R, R,    R, W, W, W,     R, o,   o, o,   R, R],
+        Command::CancelReboot    => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, E, o, o,    o, o, o, o,     R, o,   o, o,   o, o],
+        Command::Pause           => [o, o, R, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, W],
+        Command::Resume          => [o, o, o, o,   o, o, o,   o, o, E, o, o,    o, o, R, o,    o, o, o, o,     W, o,   o, o,   R, W],
+        Command::ReconnectPools  => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, o, o,    o, o, o, o,     W, o,   o, o,   o, o],
+        Command::Reinit          => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R,   o, R,   R, W],
+        Command::RemoveNode      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R,   o, R,   R, R],
+        Command::RecoverEtcd     => [o, o, W, E,   o, o, o,   o, o, o, W, o,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, R],
+        Command::Drill           => [o, R, R, R,   o, R, o,   o, o, R, W, o,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, R],
+        Command::Backup          => [o, R, R, W,   o, R, o,   o, o, o, W, o,    W, o, o, o,    W, W, W, W,     W, o,   o, o,   R, R],
+        Command::ExpireBackups   => [o, R, R, W,   o, R, o,   o, o, o, R, o,    R, o, R, W,    W, W, W, W,     R, o,   o, o,   R, R],
+        Command::Restore         => [o, R, R, R,   o, R, o,   W, o, R, R, o,    E, R, R, R,    R, W, W, W,     R, o,   R, o,   R, R],
+        Command::RestoreInPlace  => [o, R, R, R,   o, R, o,   W, o, R, E, o,    E, R, R, R,    R, W, W, W,     R, o,   R, o,   R, R],
+        Command::RehearseRestore => [o, o, o, o,   o, o, o,   o, o, o, R, o,    o, o, o, o,    o, o, o, o,     W, o,   o, o,   R, R],
+        Command::CancelRestore   => [o, o, o, o,   o, o, o,   o, o, o, E, E,    E, o, o, o,    o, o, o, o,     R, o,   o, o,   o, o],
+        Command::ForgetRestore   => [o, o, o, o,   o, o, o,   o, o, o, o, o,    E, o, o, o,    o, o, o, o,     R, o,   o, o,   o, o],
+        Command::Extract         => [o, o, o, o,   o, o, o,   o, o, o, R, o,    W, o, R, o,    o, o, o, o,     W, o,   o, o,   R, R],
+        Command::ExtractInto     => [o, R, R, R,   o, R, R,   o, o, o, R, o,    W, W, R, W,    R, W, R, W,     W, o,   o, o,   R, R],
+        Command::ReleaseReplica  => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, o, o,    o, o, o, o,     W, o,   E, E,   o, o],
+        Command::MajorUpgrade    => [R, o, o, o,   R, o, o,   R, R, R, W, o,    R, R, E, E,    R, W, W, W,     R, o,   R, o,   R, R],
+        Command::RehearseUpgrade => [o, o, o, o,   o, o, o,   o, o, R, W, o,    W, W, W, R,    W, W, W, W,     W, o,   o, o,   R, R],
+        Command::FinishUpgrade   => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o,   o, o,   R, R],
+        Command::UndoUpgrade     => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o,   o, o,   R, R],
+        Command::SiteSwitchover  => [o, E, R, R,   o, o, o,   o, o, W, W, o,    R, R, R, R,    E, E, E, W,     R, E,   o, o,   R, R],
+        Command::SitePromote     => [o, E, E, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E,   o, o,   R, R],
+        Command::SiteRejoin      => [o, o, E, E,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E,   o, o,   R, R],
+        Command::Cutover         => [o, o, o, o,   o, E, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, E,     W, o,   o, o,   R, R],
+        Command::Adopt           => [R, o, o, o,   R, o, R,   o, o, o, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   E, E],
+        Command::FinishAdoption  => [R, o, o, o,   R, o, R,   o, o, R, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   R, E],
+        Command::UndoAdoption    => [o, o, o, o,   o, o, o,   o, o, o, o, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   E, E],
+        Command::Destroy         => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, W, W,    o, o, o, o,     W, o,   W, o,   R, R],
     };
     row[condition as usize]
 }

@@ -197,7 +197,7 @@ impl Preflight<'_> {
         }
         let text = msg!("the host has data of another cluster: {paths}", paths = others.join(", "));
         Some(Finding::down(ID, &node.name, text).remedy(msg!(
-            "quorate cannot adopt an existing cluster. Use other hosts, and begin with `quorate migrate inspect`. If the data is no longer needed, remove it, or add `--ignore data.others` to install next to it."
+            "To take that cluster over, begin with `quorate adopt inspect`. If the data is no longer needed, remove it, or add `--ignore data.others` to install next to it."
         )))
     }
 }
