@@ -1,9 +1,11 @@
-//! Workflows: long operations that survive an interruption. [`restore`], [`reboot`], [`major_upgrade`], [`site`] and [`cutover`] list their stages.
+//! Workflows: long operations that survive an interruption. [`restore`], [`reboot`], [`major_upgrade`], [`site`], [`cutover`] and
+//! [`adoption`] list their stages.
 //!
 //! A workflow is a list of [`Section`]s, and a section is a list of [`Stage`]s. The [`Driver`] connects, consults the admission table,
 //! asks for confirmation, takes the cluster lock, and writes the history and the record. It skips the stages that the hosts report as
 //! complete, and undoes stages after a failure before the point of no return.
 
+pub mod adoption;
 pub mod cutover;
 mod driver;
 pub mod extract;

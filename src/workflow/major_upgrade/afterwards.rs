@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use super::{Remark, Upgrade, steps};
 use crate::apply::ApplyError;
 use crate::apply::wait::state;
-use crate::health::{ClusterState, UPGRADE_AWAITS_FINISH};
+use crate::health::{AWAITS_FINISH, ClusterState};
 use crate::host::Host;
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use crate::plan::{self, UpgradePhase};
@@ -178,7 +178,7 @@ impl Stage<Upgrade> for RemoveOldFiles {
 pub(super) struct AwaitFinish;
 
 impl Stage<Upgrade> for AwaitFinish {
-    const NAME: &'static str = UPGRADE_AWAITS_FINISH;
+    const NAME: &'static str = AWAITS_FINISH;
 
     async fn run(&self, _: &mut Upgrade, _: &Session<'_>) -> Result<(), ApplyError> {
         Ok(())
