@@ -47,7 +47,7 @@ pub(crate) struct Approval {
 }
 
 /// The advisory checks, and one that only the operator can decide. Other checks that protect data, addresses or the quorum cannot be ignored.
-const IGNORABLE: [&str; 20] = [
+pub(crate) const IGNORABLE: [&str; 20] = [
     "memory.shared_buffers",
     "disk.space",
     "clock.offset",
@@ -90,6 +90,12 @@ impl Limits {
 }
 
 impl Approval {
+    /// Returns the approval of a plan that the user has confirmed in another command.
+    pub(crate) fn confirmed(skip: Skip, remove_protection: bool) -> Self {
+        let limits = Limits { max_impact: None, ignore: Vec::new(), skip };
+        Self { limits, yes: true, rotate_secrets: false, remove_protection, forget_old: false }
+    }
+
     pub(crate) fn ignored(&self) -> BTreeSet<String> {
         self.limits.ignored()
     }

@@ -68,7 +68,7 @@ pub(super) fn show_before_approval(context: &Context, run: &RunContext<'_>, obse
 }
 
 /// Shows a plan before its approval: as text on standard error, or as the records of `plan --json`.
-pub(super) fn show_explained(
+pub(crate) fn show_explained(
     context: &Context,
     run: &RunContext<'_>,
     observation: &Observation,
