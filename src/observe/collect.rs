@@ -79,8 +79,10 @@ pub(crate) async fn observe_with(
     let unfit = older_template(&observation.desired).filter(|_| !context.cluster.api_turns);
     let mut part = None;
     let mut done = Vec::new();
+    // No intermediate step leads on from services that are not quorate's, which an adoption replaces.
+    let is_installed = observation.states().any(|state| state.owner.is_some());
     // All kinds of detour at once, at most.
-    for _ in 0..6 {
+    for _ in (0..6).filter(|_| is_installed) {
         let so_far = part.as_ref().unwrap_or(context.cluster);
         let renewal = renewal::next(context, so_far, &observation)?;
         let way = first_part(so_far, &observation.plan, renewal, done.contains(&IntermediateStage::Checks))

@@ -107,6 +107,13 @@ impl Invocation {
             }
             // The consent to a loss of WAL holds for one recovery target, not for the other commands of the group.
             "--ignore" if is_one_of(&current, &["restore", "extract"]) => false,
+            // The losses of an adoption are accepted once.
+            "--ignore"
+                if value.starts_with("adopt.")
+                    && arguments.iter().any(|word| ["--finish", "--undo"].contains(word)) =>
+            {
+                false
+            }
             "--bundle" | "--allowed-signers" | "--signer" | "--ignore" => {
                 is_same || (is_one_of(&current, &CHANGES) && (is_one_of(arguments, &CHANGES) || is_major_upgrade))
             }

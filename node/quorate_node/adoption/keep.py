@@ -35,6 +35,7 @@ def keep_old(plan: HostAdoption) -> None:
     services = {service["service"]: service for service in plan["services"]}
     old_units = [unit for service in plan["services"] for unit in service["old_units"]]
     manifest: Manifest = {
+        "format": state.FORMAT,
         "plan": plan,
         "paths": {name: service_paths(service) for name, service in services.items()},
         "enabled_units": [unit for unit in old_units if units.show(unit, "UnitFileState") == "enabled"],

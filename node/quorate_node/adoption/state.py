@@ -8,7 +8,7 @@ import os
 import shutil
 import stat
 
-from ..common import process
+from ..common import process, texts
 from ..common.files import sync_directory, write_durably
 
 TYPE_CHECKING = False
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
         environment: dict[str, str]
 
     class Manifest(TypedDict):
+        format: int
         plan: HostAdoption
         # The paths that each service has on either side. A path that a side does not have is missing in its tree.
         paths: dict[AdoptedService, list[str]]
@@ -35,6 +36,8 @@ if TYPE_CHECKING:
         old_slots: list[str]
 
 
+FORMAT = 1
+
 ROOT = "/var/lib/quorate/adoption"
 # The name of that directory after `--finish`.
 FINISHED = "/var/lib/quorate/before-adoption"
@@ -46,6 +49,8 @@ def load() -> Manifest | None:
             manifest: Manifest = json.load(file)
     except FileNotFoundError:
         return None
+    if manifest["format"] != FORMAT:
+        raise texts.Refusal("adoption_format")
     return manifest
 
 
@@ -119,7 +124,11 @@ def copy(source: str, target: str) -> None:
     if os.path.islink(source):
         put(target, os.readlink(source))
     elif os.path.exists(source):
-        put(target, *read(source))
+        content, status = read(source)
+        put(target, content, status)
+        # A file of the new side is dated now, because a plan compares it with the start of its service.
+        if not source.startswith(kept("new", "/")):
+            os.utime(target, ns=(status.st_atime_ns, status.st_mtime_ns), follow_symlinks=False)
     else:
         remove(target)
 

@@ -407,6 +407,7 @@ TEXTS = {
         "Stop keepalived on that host, and check with `ip address` that the VIP is gone.",
     ),
     "adoption_patroni_silent": Text("Patroni has not started its REST API", "Run `journalctl -u {unit}` on the node to see why."),
+    "adoption_format": Text("a newer release of quorate has begun this adoption", "Use that release to finish or undo it."),
     "adoption_files_missing": Text(
         "the files of the adoption are missing in {path}",
         "If the host was replaced, power it off, and add `--skip-unreachable` with its name.",

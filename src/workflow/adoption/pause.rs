@@ -65,14 +65,6 @@ async fn resume(adoption: &mut Adoption, session: &Session<'_>, side: Side) -> R
     })
     .await?;
     let hosts = &Statuses::read(session).await?;
-    let title = msg!("returning the choice of the synchronous standby to Patroni");
-    task::perform(
-        session.events,
-        hosts.select(session, |status| status.server.is_some()),
-        title,
-        &AdoptionStep::UnpinStandbys,
-    )
-    .await?;
     session
         .events
         .step("", msg!("turning automatic failover on"), hosts.store(session, side, StoreChange::Resume))
@@ -83,7 +75,19 @@ async fn resume(adoption: &mut Adoption, session: &Session<'_>, side: Side) -> R
     let since = adoption.takeover.paused_at.take();
     adoption.failover_off_seconds =
         since.map(|since| jiff::Timestamp::now().as_second().saturating_sub(since).unsigned_abs());
-    Ok(())
+    unpin(session).await
+}
+
+/// A Patroni that has just started can clear `synchronous_standby_names` when it reads the end of the pause. So this comes afterwards.
+async fn unpin(session: &Session<'_>) -> Result<(), ApplyError> {
+    wait(session, msg!("all members to apply the new PostgreSQL parameters"), async || {
+        let is_late = |status: &AdoptionStatus| status.is_patroni_running && !status.is_patroni_unpaused;
+        Ok(Statuses::read(session).await?.select(session, is_late).is_empty())
+    })
+    .await?;
+    let servers = Statuses::read(session).await?.select(session, |status| status.server.is_some());
+    let title = msg!("returning the choice of the synchronous standby to Patroni");
+    task::perform(session.events, servers, title, &AdoptionStep::UnpinStandbys).await
 }
 
 /// Pauses every running Patroni, but leaves it running: it answers HAProxy correctly even without its DCS.
@@ -155,10 +159,10 @@ impl Stage<Adoption> for Resume {
     const NAME: &'static str = "resume";
 
     async fn is_complete(&self, adoption: &Adoption, _: &Session<'_>) -> Result<bool, ApplyError> {
-        Ok(!adoption.is_paused || !adoption.hosts.has(adoption.goal.side(), AdoptedService::Patroni))
+        Ok(adoption.has_nothing_to_switch() || !adoption.hosts.has(adoption.goal.side(), AdoptedService::Patroni))
     }
 
     async fn run(&self, adoption: &mut Adoption, session: &Session<'_>) -> Result<(), ApplyError> {
-        resume(adoption, session, adoption.goal.side()).await
+        if adoption.is_paused { resume(adoption, session, adoption.goal.side()).await } else { unpin(session).await }
     }
 }

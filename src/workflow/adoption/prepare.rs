@@ -16,8 +16,8 @@ use crate::cluster::{Cluster, Endpoint, NodeName, PROBE_ROLE, REPLICATION_ROLE, 
 use crate::component::DesiredNode;
 use crate::existing::{Existing, Program};
 use crate::message::msg;
-use crate::observe::Observation;
-use crate::plan::PendingPatch;
+use crate::observe::{Event, Observation};
+use crate::plan::{PendingPatch, Verb};
 use crate::protocol::{AdoptedServer, AdoptedService, AdoptionStep, HostAdoption, ServiceAdoption};
 use crate::workflow::session::out_of_order;
 use crate::workflow::{Cause, Session, Stage, task};
@@ -141,6 +141,8 @@ impl Stage<Adoption> for Prepare {
         observation.cluster_state.leader = leader;
         restrict(&mut observation, &existing);
         let run = &session.run_with(Some(&observation))?;
+        let actions = observation.plan.actions.iter().filter(|action| action.verb() == Verb::Prepare).count();
+        session.events.send(Event::Approved { actions, ms: 0 });
         let programs = Box::pin(prepare::fetch_and_install(run)).await?;
         let settings = &first_settings(session.cluster, &existing, &observation.desired.dcs);
         let keeping = session.fleet.hosts().map(async |host| {
