@@ -18,8 +18,19 @@ macro_rules! catalogs {
 }
 
 /// The name and the text of each Japanese catalog. All of them are searched for every message.
-pub const CATALOGS: &[(&str, &str)] =
-    catalogs!("apply", "artifact", "cli", "component", "help", "host", "inventory", "lab", "plan", "report");
+pub const CATALOGS: &[(&str, &str)] = catalogs!(
+    "apply",
+    "artifact",
+    "cli",
+    "component",
+    "help",
+    "host",
+    "inspection",
+    "inventory",
+    "lab",
+    "plan",
+    "report"
+);
 
 /// Parsed on first use, so English output does not pay for it. `tests/project/translations.rs` rejects a catalog that does not parse.
 static JAPANESE: LazyLock<HashMap<String, String>> = LazyLock::new(|| {

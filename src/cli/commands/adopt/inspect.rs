@@ -28,7 +28,7 @@ const MODEL: &str = "cluster: pg\nvip: none\nnodes:\n  - {name: a, address: 192.
 #[derive(Debug, Default, clap::Args)]
 #[command(after_help = details())]
 pub(crate) struct Inspect {
-    /// A host of the cluster, and any hosts that it does not lead to, such as the empty hosts for a single server
+    /// A host of the cluster, followed by any hosts that quorate cannot find, such as the empty hosts for a single server
     #[arg(value_name = "[NAME=]ADDRESS")]
     hosts: Vec<String>,
     /// The virtual IP address that clients connect to, or "none" if clients list all proxies
