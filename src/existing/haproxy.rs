@@ -43,6 +43,8 @@ pub struct OldRoute {
     pub port: u16,
     /// The addresses that it listens on. An empty list means all.
     pub addresses: Vec<String>,
+    /// Whether it listens on all IPv6 addresses.
+    pub has_ipv6: bool,
     /// What its health check selects.
     pub target: Target,
     /// The lag limit of its health check, in bytes.
@@ -217,6 +219,7 @@ impl OldHaproxy {
                     let mut route = OldRoute {
                         section: section.name.to_owned(),
                         port,
+                        has_ipv6: addresses.contains(&"::"),
                         addresses: addresses.into_iter().filter(|_| !is_all).map(str::to_owned).collect(),
                         target: Target::Unknown,
                         max_lag: None,

@@ -100,6 +100,8 @@ pub struct ExistingHost {
     pub keepalived: Option<OldKeepalived>,
     /// The other running programs that matter, such as `pgbouncer` and `vip-manager`.
     pub other_programs: BTreeSet<String>,
+    /// The services that start at boot.
+    pub enabled_units: BTreeSet<String>,
     /// Its host name, without the domain.
     pub host_name: String,
     /// Its global addresses, including a VIP that it holds.
@@ -218,6 +220,7 @@ impl ExistingHost {
             haproxy: None,
             keepalived: None,
             other_programs: BTreeSet::new(),
+            enabled_units: words("enabled").map(str::to_owned).collect(),
             host_name: own.get("name").to_owned(),
             addresses: words("addresses").filter_map(|word| word.split('/').next()?.parse().ok()).collect(),
             resolved: BTreeMap::new(),

@@ -13,7 +13,7 @@ const SECTIONS: &str =
 /// The directives of `global_defs` and `vrrp_instance` that do not affect clients, or that quorate replaces with its own.
 const HARMLESS: &str = "router_id enable_script_security script_user max_auto_priority vrrp_skip_check_adv_addr vrrp_garp_* \
     vrrp_gna_interval vrrp_version vrrp_strict vrrp_mcast_group* process_names state nopreempt preempt* garp_* version authentication \
-    unicast_src_ip mcast_src_ip check_unicast_src debug";
+    unicast_src_ip mcast_src_ip check_unicast_src unicast_fault_no_peer debug";
 
 /// The words of a command that only tests whether HAProxy runs.
 const LIVENESS: &str = "killall pkill pgrep pidof systemctl is-active status service haproxy haproxy.service -*";
@@ -111,6 +111,8 @@ impl OldKeepalived {
                         }
                         Err(_) => leave(LeftoverKind::Keepalived, "virtual_ipaddress".to_owned()),
                     }
+                    let options = values.iter().filter(|word| is_listed("label scope peer metric home", word));
+                    options.for_each(|option| leave(LeftoverKind::Keepalived, format!("virtual_ipaddress {option}")));
                     device = device.or_else(|| values.iter().skip_while(|word| **word != "dev").nth(1));
                 }
                 (["vrrp_instance", list @ ("track_script" | "track_process")], _) if !tracks_haproxy(&all, word) => {

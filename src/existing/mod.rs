@@ -90,7 +90,7 @@ pub fn is_confidential(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     let has_login =
         text.split("://").skip(1).filter_map(|url| url.split_once('@')).any(|(login, _)| login.contains(':'));
-    let marks = ["password=", "passwd=", "password ", "pass=", "secret", "token", "key=", "sshpass", "--passphrase"];
+    let marks = ["password=", "passwd=", "password ", "pass=", "secret", "token", "key=", "sshpass", "passphrase"];
     has_login || marks.iter().any(|mark| text.contains(mark))
 }
 
@@ -202,6 +202,11 @@ impl Existing {
         if let Some(haproxy) = &host.haproxy {
             // quorate's HAProxy listens on all addresses. That matters only if the host has one that the old HAProxy left out.
             let is_vip = |address: &IpAddr| self.vip().is_some_and(|(vip, _)| vip == *address);
+            let has_lost_ipv6 =
+                self.address(host).is_some_and(|own| own.is_ipv4()) && host.addresses.iter().any(IpAddr::is_ipv6);
+            for route in haproxy.routes.iter().filter(|route| route.has_ipv6 && has_lost_ipv6) {
+                all.push(Leftover::new(LeftoverKind::Haproxy, &haproxy.place, format!("{}: bind [::]", route.section)));
+            }
             for route in haproxy.routes.iter().filter(|route| !route.addresses.is_empty()) {
                 let bound: Vec<IpAddr> = route.addresses.iter().filter_map(|name| host.resolve(name)).collect();
                 if !bound.iter().any(is_vip) && host.addresses.iter().any(|own| !is_vip(own) && !bound.contains(own)) {

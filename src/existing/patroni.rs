@@ -26,7 +26,7 @@ const LOCAL: &str = "scope namespace name log ctl etcd etcd3 consul zookeeper ex
 /// The same for the section `postgresql`. The server itself reports its parameters and its rules.
 const POSTGRESQL: &str = "listen connect_address proxy_address data_dir config_dir bin_dir pgpass use_unix_socket use_unix_socket_repl \
     parameters recovery_conf pg_hba pg_ident use_pg_rewind use_slots pg_ctl_timeout remove_data_directory_on_* cluster_name \
-    authentication.superuser.username authentication.superuser.password authentication.replication.username \
+    authentication.superuser authentication.replication.username \
     authentication.replication.password authentication.rewind.username authentication.rewind.password basebackup.max-rate \
     basebackup.checkpoint basebackup.verbose basebackup.progress basebackup.waldir";
 
@@ -122,17 +122,26 @@ fn variable(name: &str, value: &str) -> Option<Value> {
 fn is_default(key: &str, value: &Value) -> bool {
     let text = plain(value);
     match key {
-        "postgresql.create_replica_methods" | "postgresql.create_replica_method" => *value == json!(["basebackup"]),
+        "postgresql.create_replica_methods" | "postgresql.create_replica_method" => {
+            // Debian's method runs pg_basebackup too.
+            value
+                .as_array()
+                .is_some_and(|all| all.iter().all(|method| method == "basebackup" || method == "pg_clonecluster"))
+        }
+        "postgresql.authentication.replication.sslmode" | "postgresql.authentication.rewind.sslmode" => {
+            is_listed("disable allow prefer", &text)
+        }
+        "postgresql.callbacks" | "postgresql.authentication" | "postgresql.basebackup" | "postgresql.bin_name" => {
+            value.is_null()
+        }
         "postgresql.database" => text == "postgres",
         "watchdog.device" => text == "/dev/watchdog",
         "watchdog.safety_margin" => text == "5",
         "maximum_lag_on_syncnode" => text == "-1" || text == "0",
         "master_stop_timeout" | "primary_stop_timeout" | "tags.nostream" => truth(&text) == Some(false),
-        // The section of a method for new replicas has no effect unless `create_replica_methods` lists it.
-        _ => {
-            matches!(text.as_str(), "null" | "" | "[]")
-                || (key.matches('.').count() == 1 && value.get("command").is_some())
-        }
+        // Any other section of `postgresql` is a method for new replicas, which has no effect unless `create_replica_methods` lists it.
+        _ if value.is_object() => key.strip_prefix("postgresql.").is_some_and(|name| !name.contains('.')),
+        _ => matches!(text.as_str(), "null" | "" | "[]"),
     }
 }
 

@@ -20,6 +20,9 @@ const MANAGED: &str = "cluster_name config_file data_directory external_pid_file
 const PINNED: &str = "max_connections shared_buffers max_wal_senders max_replication_slots logging_collector work_mem \
     maintenance_work_mem effective_cache_size";
 
+/// The rule that rejects all further clients without TLS.
+const NO_PLAIN_TEXT: &str = "hostnossl all all all reject";
+
 /// The PostgreSQL of one host.
 #[derive(Clone, Default, Deserialize)]
 #[serde(default)]
@@ -158,6 +161,12 @@ impl Existing {
         for name in PINNED.split_whitespace().chain(slot_limit).chain(tls_files) {
             all.entry(name.to_owned()).or_insert_with(|| server.setting(name).to_owned());
         }
+        // Patroni writes YAML's Boolean values as `True` and `False`.
+        for (name, value) in all.iter_mut().filter(|(_, value)| matches!(value.as_str(), "True" | "False")) {
+            if let running @ ("on" | "off") = server.setting(name) {
+                running.clone_into(value);
+            }
+        }
         // Patroni writes the obsolete name `hot_standby`.
         all.insert("wal_level".to_owned(), server.setting("wal_level").to_owned());
         let is_synchronous = self.patroni.as_ref().is_some_and(|patroni| patroni.durability() != Durability::Async);
@@ -220,6 +229,19 @@ impl Existing {
             if !list.contains(&rule.to_string()) {
                 list.push(rule.to_string());
             }
+        }
+        // The old file has no rule for clients without TLS, but quorate's last rules would accept them.
+        let has = |kind: &str| {
+            let mut rules = kept.iter().filter_map(|line| HbaRule::parse(line).ok());
+            rules.any(|rule| rule.kind == kind && !rule.rejects() && rule.databases() != [Name::Replication])
+        };
+        if server.setting("ssl") == "on"
+            && has("hostssl")
+            && !has("host")
+            && !has("hostnossl")
+            && !kept.iter().any(|rule| rule == NO_PLAIN_TEXT)
+        {
+            kept.push(NO_PLAIN_TEXT.to_owned());
         }
         (kept, replaced)
     }

@@ -113,11 +113,13 @@ impl Draft {
             };
             let kind = if readers == Readers::Any { "reads" } else { readers.as_str() };
             let (port, lag) = (route.port, size(route.max_lag.unwrap_or(NO_LAG_LIMIT)));
-            self.add(
-                None,
-                "haproxy.routes",
-                format!("- {{name: {kind}_{port}, port: {port}, to: {readers}, max_lag: {lag}{limited}}}"),
-            );
+            let keys = [
+                format!("name: {kind}_{port}"),
+                format!("port: {port}"),
+                format!("to: {readers}"),
+                format!("max_lag: {lag}"),
+            ];
+            self.add(None, "haproxy.routes", format!("- {{{}{limited}}}", keys.join(", ")));
         }
     }
 
@@ -155,7 +157,9 @@ impl Draft {
         }
         self.parameters(existing);
         let rules = existing.primary().map(|(_, server)| existing.rules(server).0).unwrap_or_default();
-        for rule in rules.iter().filter(|rule| !is_confidential(rule)) {
+        for rule in
+            rules.iter().filter(|rule| rule.split(' ').all(|word| !word.contains('=') || !is_confidential(word)))
+        {
             self.add(None, "postgresql.hba", format!("- {}", quoted(rule)));
         }
         for entry in objects.into_iter().filter(|entry| entry.group != "parameters") {
@@ -177,15 +181,22 @@ impl Draft {
         for (index, line) in self.0.iter().enumerate() {
             let shared = open.iter().zip(&line.sections).take_while(|(one, other)| one == other).count();
             let indent = "  ".repeat(line.sections.len());
+            // A section without any value would be an error, so it stays closed above a comment.
+            let has_value = |depth: usize| {
+                self.0.iter().any(|other| {
+                    other.rejection.is_none() && other.sections.get(..=depth) == line.sections.get(..=depth)
+                })
+            };
+            let depth = (shared..line.sections.len()).find(|depth| !has_value(*depth)).unwrap_or(line.sections.len());
+            text.extend((shared == 0).then(String::new));
+            open = line.sections.get(..depth).unwrap_or_default();
+            text.extend(open.iter().enumerate().skip(shared).map(|(depth, name)| "  ".repeat(depth) + name));
             if let Some(reason) = &line.rejection {
                 text.extend([format!("{indent}# Left out: {}", quoted(reason)), format!("{indent}# {}", line.text)]);
-                continue;
+            } else {
+                text.push(indent + &line.text);
+                indexes.insert(text.len(), index);
             }
-            text.extend((shared == 0).then(String::new));
-            text.extend(line.sections.iter().enumerate().skip(shared).map(|(depth, name)| "  ".repeat(depth) + name));
-            text.push(indent + &line.text);
-            indexes.insert(text.len(), index);
-            open = &line.sections;
         }
         (text.join("\n") + "\n", indexes)
     }

@@ -60,6 +60,7 @@ say machine "$(uname -m) $(getconf GNU_LIBC_VERSION)"
 cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk '$4 == "0A" { sub(/.*:/, "", $2); print $2 }' | put ports
 cat /sys/class/watchdog/*/nowayout /sys/module/softdog/parameters/nowayout 2>/dev/null | put nowayout
 if [ -c /dev/watchdog ] && runuser -u postgres -- test -w /dev/watchdog 2>/dev/null; then say watchdog yes; fi
+find /etc/systemd/system -path '*.wants/*.service' -xtype f -printf '%f\n' | put enabled
 if [ -f /var/lib/quorate/cluster ]; then put owner </var/lib/quorate/cluster; fi
 
 for process in /proc/[0-9]*; do

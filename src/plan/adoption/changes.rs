@@ -4,7 +4,8 @@ use super::losses::without_options;
 use super::{CLUSTER, Review, listed};
 use crate::cluster::{COMMAND_PARAMETERS, SUPERUSER, full_prefix};
 use crate::component::postgresql;
-use crate::existing::{ExistingHost, OldPostgresql};
+use crate::existing::{ExistingHost, OldPostgresql, Program};
+use crate::health::plain;
 use crate::message::{Message, msg};
 
 pub(super) fn describe(review: &mut Review<'_>) {
@@ -23,9 +24,7 @@ pub(super) fn describe(review: &mut Review<'_>) {
         );
         review.note(CLUSTER, text, msg!("Move the clients to that port before `quorate adopt --finish`."));
     }
-    if existing.has_members()
-        && existing.hosts.iter().all(|host| host.service(crate::existing::Program::Etcd).is_none())
-    {
+    if existing.has_members() && existing.hosts.iter().all(|host| host.service(Program::Etcd).is_none()) {
         let text = msg!("the old DCS is left alone, and quorate runs its own etcd");
         review.note(CLUSTER, text, msg!("Remove the cluster's keys from the old DCS after `quorate adopt --finish`."));
     }
@@ -82,8 +81,7 @@ fn logins(review: &mut Review<'_>, server: &OldPostgresql) {
 fn parameters(review: &mut Review<'_>, host: &ExistingHost, server: &OldPostgresql) {
     let cluster = review.cluster;
     let defaults = postgresql::default_parameters(server.major).into_iter().filter(|one| !cluster.gives(&one.name));
-    let changed =
-        defaults.filter(|one| crate::health::plain(&one.value) != server.setting(&one.name)).map(|one| one.name);
+    let changed = defaults.filter(|one| plain(&one.value) != server.setting(&one.name)).map(|one| one.name);
     let fixed = ["listen_addresses", "unix_socket_directories"].map(str::to_owned);
     if let Some(names) = listed(fixed.into_iter().chain(changed)) {
         let hint = msg!(

@@ -5,8 +5,8 @@ use std::path::Path;
 use super::{CLUSTER, HEALTH, HOST, INSTALLED, INVENTORY, MIGRATE, ROLE, Review, SERVER, UNREADABLE, listed};
 use crate::cluster::{Durability, FileOrigin, Node, NodeRole, POSTGRESQL_SOCKET_FOLDER, SUPERUSER, Tls};
 use crate::existing::{ExistingHost, OldPostgresql};
-use crate::message::{Message, msg};
-use crate::platform;
+use crate::message::msg;
+use crate::platform::{self, Platform};
 
 pub(super) fn check(review: &mut Review<'_>) {
     let (existing, cluster) = (review.existing, review.cluster);
@@ -69,19 +69,8 @@ fn node_of(review: &mut Review<'_>, node: &Node, host: &ExistingHost) {
     }
     if let Some(server) = &host.postgresql {
         running(review, node, host, server);
-        let packaged = platform.map(|platform| platform.postgresql_bin_dir(server.major));
-        let is_local =
-            server.catalog.as_ref().is_some_and(|one| one.origins.get(&one.program()) == Some(&FileOrigin::Local));
-        if let Some(packaged) = packaged.filter(|packaged| is_local || *packaged != server.bin_dir) {
-            let text = msg!(
-                "PostgreSQL runs from {found}, but quorate uses the packaged programs in {packaged}",
-                found = server.bin_dir
-            );
-            let hint = Message::sentences([
-                msg!("Restart the server with the packaged programs first."),
-                msg!("Otherwise, use `quorate migrate`."),
-            ]);
-            review.refuse(SERVER, name, text, hint);
+        if let Some(platform) = platform {
+            programs(review, node, server, platform);
         }
     } else if host.member.is_some() && host.server_ports.is_empty() {
         review.refuse(
@@ -92,6 +81,24 @@ fn node_of(review: &mut Review<'_>, node: &Node, host: &ExistingHost) {
         );
     } else if host.server_ports.is_empty() {
         empty(review, host);
+    }
+}
+
+/// Other vendors' packages use the same directories, and conflict with those that quorate installs.
+fn programs(review: &mut Review<'_>, node: &Node, server: &OldPostgresql, platform: &dyn Platform) {
+    let (directory, packages) = (platform.postgresql_bin_dir(server.major), platform.postgresql_packages(server.major));
+    let origin = server.catalog.as_ref().and_then(|catalog| catalog.origins.get(&catalog.program()));
+    let is_packaged =
+        origin.is_none_or(|origin| matches!(origin, FileOrigin::Package(name) if packages.contains(name)));
+    if !is_packaged || directory != server.bin_dir {
+        let text = msg!(
+            "the programs in {found} are not those that quorate uses: the package {package} in {directory}",
+            found = server.bin_dir,
+            package = packages.last().cloned().unwrap_or_default()
+        );
+        let hint =
+            msg!("Restart the server with the programs of that package first. Otherwise, use `quorate migrate`.");
+        review.refuse(SERVER, &node.name, text, hint);
     }
 }
 

@@ -44,6 +44,18 @@ pub(super) fn check(review: &mut Review<'_>) {
 }
 
 fn units(review: &mut Review<'_>, node: &Node, host: &ExistingHost) {
+    // After a reboot, these two would act beside quorate's own.
+    for program in
+        [Program::Patroni, Program::Keepalived].into_iter().filter(|program| host.service(*program).is_none())
+    {
+        let is_its = |unit: &&String| {
+            unit.split(['-', '@', '.']).any(|word| word == program.as_str()) && !unit.contains("exporter")
+        };
+        for unit in host.enabled_units.iter().filter(is_its) {
+            let hint = msg!("Start it if it belongs to the cluster, and otherwise disable it.");
+            review.refuse(UNIT, &node.name, msg!("{unit} is enabled, but does not run"), hint);
+        }
+    }
     for service in &host.services {
         let (name, program) = (&node.name, service.program.component().title());
         if service.unit.is_empty() {
