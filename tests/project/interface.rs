@@ -56,7 +56,11 @@ fn findings() -> Vec<String> {
         let suffix = id.split_once('.').map_or(*id, |(_, suffix)| suffix);
         code.contains(&format!("\"{id}\"")) || code.contains(&format!(".{suffix}\""))
     };
-    let pages = [include_str!("../../docs/reference/findings.md"), include_str!("../../docs/reference/checks.md")];
+    let pages = [
+        include_str!("../../docs/reference/adoption.md"),
+        include_str!("../../docs/reference/findings.md"),
+        include_str!("../../docs/reference/checks.md"),
+    ];
     let cells =
         pages.iter().flat_map(|page| page.lines()).filter_map(|row| row.strip_prefix("| `")?.split(" |").next());
     let ids = cells
