@@ -9,6 +9,7 @@ mod apply;
 mod cli;
 mod compat;
 mod component;
+mod existing;
 mod inventory;
 mod observe;
 mod plan;
