@@ -29,10 +29,12 @@ UPSTREAM = re.compile(r"^primary_conninfo\s*=.*?\bhost=([^\s']+)", re.M)
 # These settings tie a server to the places of its old layout.
 PLACES = ("data_directory", "hba_file", "ident_file", "external_pid_file", "stats_temp_directory")
 INCLUDE_BASE = "include 'postgresql.base.conf'\n"
-BASE_SETTINGS = """
-SELECT coalesce(string_agg(format(E'%s = ''%s''\\n', name, replace(replace(setting, '\\', '\\\\'), '''', '''''')), '' ORDER BY seqno), '')
-FROM pg_file_settings WHERE sourcefile NOT IN (:'generated', :'automatic') AND lower(name) <> ALL (string_to_array(:'places', ' '))
+LINE = r"""format(E'%s = ''%s''\n', name, replace(replace(setting, E'\\', E'\\\\'), E'\'', E'\'\''))"""
+BASE_SETTINGS = f"""
+SELECT string_agg({LINE}, '' ORDER BY seqno) FROM pg_file_settings
+WHERE sourcefile NOT IN (:'generated', :'automatic') AND lower(name) <> ALL (string_to_array(:'places', ' '))
 """
+PENDING_SETTINGS = f"SELECT string_agg({LINE}, '') FROM pg_settings WHERE pending_restart AND name NOT LIKE 'recovery%'"
 
 # The files that a Patroni writes in the data directory.
 DATA_FILES = ("postgresql.conf", "postgresql.base.conf", "pg_hba.conf", "pg_ident.conf")
@@ -177,6 +179,20 @@ class Server:
             rewrite(self.plan["config_file"], restored + "".join(RECOVERY.findall(current)))
         for old, new in self.moves.items() if has_restarted else ():
             state.put(new, os.fsencode(include(old)) if new == self.main_file else old, os.stat(f"{self.data}/PG_VERSION"))
+
+    def clear_pending_restarts(self) -> None:
+        """PostgreSQL keeps `pending_restart` of a parameter that has left its files, until a file has the running value once."""
+        if not self.pid():
+            return
+        server, text = self.connect(), read(self.plan["config_file"])[0]
+        if running_values := server.execute(PENDING_SETTINGS):
+            rewrite(self.plan["config_file"], f"{text}\n{running_values}")
+            self.send(signal.SIGHUP)
+            deadline = time.monotonic() + 3
+            while server.execute(PENDING_SETTINGS) and time.monotonic() < deadline:
+                time.sleep(0.1)
+            rewrite(self.plan["config_file"], text)
+        self.remove_marked_lines(self.plan["hba_file"])
 
     def start(self) -> None:
         """Starts the server as it last ran, and waits for the end of its crash recovery. A paused Patroni does not start it."""

@@ -11,6 +11,7 @@ import time
 from ..common import network, process, texts
 from ..common.files import sync_directory
 from ..etcd.client import has_data
+from ..postgresql.psql import SqlError
 from . import state, units
 from .keep import UNITS
 from .server import Server
@@ -117,6 +118,9 @@ class Switch:
             self.server.move_in("old" in self.manifest["patroni"])
         else:
             self.server.move_out()
+            # The flag is only a notice, and a server that is starting accepts no connection.
+            with contextlib.suppress(SqlError):
+                self.server.clear_pending_restarts()
         # A Patroni that starts with the settings of the DCS is paused, and leaves a replica's recovery settings alone.
         if to in self.manifest["patroni"]:
             self.server.write(f"{self.server.data}/patroni.dynamic.json", json.dumps({**self.manifest["settings"][to], "pause": True}))
