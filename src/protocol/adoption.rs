@@ -99,6 +99,8 @@ pub enum StoreChange {
         sync: Value,
         /// The running primary. The leader key of another member is deleted.
         primary: Option<String>,
+        /// Whether a host is left out, and may return with the other side's Patroni.
+        has_absent_hosts: bool,
     },
     /// Writes the side's configuration without `pause`.
     Resume,
@@ -115,6 +117,8 @@ pub struct StoreKeys {
     pub sync: Value,
     /// For each member, whether its HA loop is in maintenance mode.
     pub members: BTreeMap<String, bool>,
+    /// The members whose Patroni can query its PostgreSQL.
+    pub running: Vec<String>,
 }
 
 /// One host's part of an adoption.

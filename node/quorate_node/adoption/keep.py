@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import glob
 import os
+import re
 import shutil
 
 from ..common.files import sync_directory
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
     from .state import Manifest
 
 UNITS = "/etc/systemd/system"
+
+LISTEN = re.compile(rb"^postgresql:\n(?: .*\n)*?  listen: ['\"]?(?=[0-9])", re.M)
 
 SLOTS = "SELECT slot_name FROM pg_replication_slots"
 
@@ -44,6 +47,7 @@ def keep_old(plan: HostAdoption) -> None:
         "settings": {"new": plan["settings"]},
         "old_etcd_directory": next(map(units.etcd_directory, services["etcd"]["old_units"]), None),
         "old_slots": [],
+        "reading_sides": ["new"],
     }
     server = Server(plan["server"]) if plan["server"] else None
     if plan["server"]:
@@ -80,10 +84,15 @@ def keep_new(manifest: Manifest) -> None:
         state.remove(staged(path))
     manifest["directories"]["new"] = state.attributes(plan["directories"])
     if "old" in manifest["patroni"]:
-        manifest["settings"]["old"] = store.request(manifest, "old")["config"]
+        keys = store.request(manifest, "old", describes=True)
+        manifest["settings"]["old"] = keys["config"]
+        manifest["reading_sides"] = ["new", "old"] if keys["reads_settings"] else ["new"]
     if plan["server"]:
         server = Server(plan["server"])
-        server.connect()
+        # A server that restarts before `--finish` must stay reachable for the old Patroni. The final `apply` removes the address.
+        if server.listens_on_loopback():
+            text, status = state.read(path := state.kept("new", PATRONI_CONFIGURATION))
+            state.put(path, LISTEN.sub(rb"\g<0>127.0.0.1,", text, count=1), status)
         if (base := server.base_settings("old" in manifest["patroni"])) is not None:
             state.put(state.kept("new", server.base_file), base)
     state.save(manifest)

@@ -17,7 +17,7 @@ from . import state, units
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from ..protocol import AdoptedServer, ServerState
+    from ..protocol import AdoptedServer, ServerState, Side
 
 # Ends each line that an adoption adds for its own duration.
 MARK = " # quorate adopt\n"
@@ -131,14 +131,20 @@ class Server:
             rewrite(self.automatic_file, f"{text}{separator}synchronous_standby_names = '{names}'{MARK}")
             self.send(signal.SIGHUP)
 
-    def unpin_standbys(self, managed_file: str) -> None:
-        """Patroni does not write a value that is already in effect, so the value moves to its file first."""
+    def copy_pin(self, managed_file: str, replaces: bool) -> None:
+        """Writes the pinned value into Patroni's file. Patroni itself does not write a value that is already in effect."""
         pinned = [line for line in read(self.automatic_file)[0].splitlines(keepends=True) if line.endswith(MARK)]
         if pinned and self.state()["is_primary"]:
-            text = read(managed_file)[0]
-            if STANDBYS.findall(text)[-1:] in ([], ["'*'"]):
-                rewrite(managed_file, text + pinned[0].replace(MARK, "\n"))
-        self.remove_marked_lines(self.automatic_file)
+            text, line = read(managed_file)[0], pinned[0].removesuffix(MARK)
+            if replaces or STANDBYS.findall(text)[-1:] in ([], ["'*'"]):
+                rewrite(managed_file, STANDBYS.sub(lambda _: line, text) if STANDBYS.search(text) else f"{text}{line}\n")
+
+    def managed_file(self, side: Side | None) -> str:
+        return self.main_file if side == "new" else self.plan["config_file"]
+
+    def listens_on_loopback(self) -> bool:
+        addresses = self.connect().execute("SHOW listen_addresses").split(",")
+        return any(address.strip() in ("*", "0.0.0.0", "localhost", "127.0.0.1") for address in addresses)
 
     def base_settings(self, has_patroni: bool) -> bytes | None:
         """Returns a postgresql.base.conf with the settings of the old files, unless Patroni finds or makes one."""

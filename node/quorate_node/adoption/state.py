@@ -34,6 +34,8 @@ if TYPE_CHECKING:
         settings: dict[Side, Any]
         old_etcd_directory: Optional[str]
         old_slots: list[str]
+        # The sides whose Patroni takes over the settings of a running server at its start. Releases before 3.1 do not.
+        reading_sides: list[Side]
 
 
 FORMAT = 1

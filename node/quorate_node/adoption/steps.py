@@ -51,9 +51,13 @@ def use_store(manifest: Manifest, server: Server, step: AdoptionStepStore) -> St
         changes = {"config": manifest["settings"][side]}
     elif change["kind"] == "seed":
         changes = {"config": {**manifest["settings"][side], "pause": True}, "initialize": server.system_identifier()}
+        if side == "old" and change["has_absent_hosts"] and store.accepts_new_side(manifest):
+            # A host that returns with quorate's Patroni would find no keys in the old etcd, and promote its server.
+            store.request(manifest, "new", config={**manifest["settings"]["new"], "pause": True}, initialize=changes["initialize"])
         changes.update(sync=change["sync"], primary=change["primary"])
     keys = store.request(manifest, side, **changes)
-    return {"is_paused": bool(keys["config"].get("pause")), "leader": keys["leader"], "sync": keys["sync"], "members": keys["members"]}
+    is_paused = bool(keys["config"].get("pause"))
+    return {"is_paused": is_paused, "leader": keys["leader"], "sync": keys["sync"], "members": keys["members"], "running": keys["running"]}
 
 
 def on_server(manifest: Manifest, server: Server, step: AdoptionStep) -> object:
@@ -68,7 +72,8 @@ def on_server(manifest: Manifest, server: Server, step: AdoptionStep) -> object:
     elif step["kind"] == "pin_standbys":
         server.pin_standbys()
     elif step["kind"] == "unpin_standbys":
-        server.unpin_standbys(server.main_file if state.side("patroni") == "new" else server.plan["config_file"])
+        server.copy_pin(server.managed_file(state.side("patroni")), replaces=False)
+        server.remove_marked_lines(server.automatic_file)
     return None
 
 

@@ -5,13 +5,15 @@ The old DCS can be of any kind that Patroni supports, so a child process uses th
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import pwd
 import shutil
 import tempfile
 
-from ..common import process
+from ..common import process, rest
+from ..patroni import configuration
 from ..postgresql.psql import AS_POSTGRES
 from . import state
 
@@ -32,6 +34,9 @@ os.environ.update(request["environment"])
 from patroni.config import Config
 from patroni.dcs import get_dcs
 configuration = Config(request["path"], validator=None).copy()
+if request.get("describes"):
+    from patroni.postgresql.config import ConfigHandler
+    request["reads_settings"] = hasattr(ConfigHandler, "load_current_server_parameters")
 dcs = get_dcs(dict(configuration, patronictl=True))
 cluster = dcs.get_cluster()
 if "config" in request:
@@ -50,10 +55,12 @@ sync = cluster.sync and cluster.sync.leader and {
     key: getattr(cluster.sync, key) for key in ("leader", "sync_standby", "quorum") if getattr(cluster.sync, key, None)
 }
 json.dump({
+    "reads_settings": request.get("reads_settings"),
     "config": cluster.config.data if cluster.config else {},
     "leader": cluster.leader and cluster.leader.name or None,
     "sync": sync or None,
     "members": {member.name: bool(member.data.get("pause")) for member in cluster.members},
+    "running": [member.name for member in cluster.members if member.data.get("state") == "running"],
 }, sys.stdout)
 sys.stdout.flush()
 os._exit(0)
@@ -81,3 +88,13 @@ def request(manifest: Manifest, side: Side, **changes: object) -> dict[str, Any]
         except process.ExitError as error:
             raise OSError(str(error).splitlines()[-1]) from None
     return keys
+
+
+def accepts_new_side(manifest: Manifest) -> bool:
+    """Returns whether the etcd that runs now would serve quorate's Patroni."""
+    program = manifest["patroni"]["new"]
+    for address in configuration.read("etcd3", "hosts", path=state.kept("new", program["configuration"]), python=program["python"]):
+        with contextlib.suppress(OSError):
+            if rest.request_once("POST", f"http://{address}/v3/kv/range", '{"key": "AA=="}', 10, {})["status"] == 200:
+                return True
+    return False

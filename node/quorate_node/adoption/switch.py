@@ -28,6 +28,8 @@ WAIT_SECONDS = 60
 
 # quorate's etcd starts without data only if this file exists.
 ETCD_BOOTSTRAP = "/run/quorate/etcd-joins"
+# The old etcd may have the cluster's name as its token. With the same ids, a returning old member could overwrite the new keys.
+BOOTSTRAP_SETTINGS = b"ETCD_INITIAL_CLUSTER_STATE=new\nETCD_INITIAL_CLUSTER_TOKEN=quorate-adoption\n"
 
 
 def wait(condition: Callable[[], bool]) -> bool:
@@ -83,23 +85,41 @@ class Switch:
 
     def perform(self, to: Side, awaits_release: bool) -> None:
         """The two sides' keepaliveds ignore each other. With `awaits_release`, the service starts when no host answers for the VIP."""
-        if state.side(self.name) != to:
+        primary = self.synchronous_primary(to)
+        # A Patroni learns the synchronous standby only at its start, so that of a paused primary starts again in any case.
+        if state.side(self.name) != to or (primary and is_paused(primary)):
             if self.server and self.server.pid() and to == "new":
                 self.server.connect()
             self.stop()
+            if primary:
+                primary.pin_standbys()
             self.place_files(to)
-            units.systemctl("daemon-reload")
+            if primary:
+                primary.copy_pin(primary.managed_file(to), replaces=True)
+                # Such a Patroni reads the value only if it comes from its own file.
+                if to in self.manifest["reading_sides"]:
+                    primary.remove_marked_lines(primary.automatic_file)
         if awaits_release and (vip := self.plan["vip"]) and not self.is_active() and not wait(lambda: not network.claimants(vip)["heard"]):
             raise texts.Refusal("adoption_vip_held", vip)
         units.set_enabled([unit for unit in self.units(to) if to == "new" or unit in self.manifest["enabled_units"]], True)
+        units.systemctl("daemon-reload")
         state.set_side(self.name, to)
+        if to == "old":
+            # quorate's unit may have removed a directory that the old package creates at boot.
+            with contextlib.suppress(process.ExitError):
+                process.run(["systemd-tmpfiles", "--create", f"--prefix=/run/{self.name}"], 60)
         if self.name == "etcd" and to == "new" and self.units(to) and not has_data(self.plan["etcd_directory"]):
-            state.put(ETCD_BOOTSTRAP, b"ETCD_INITIAL_CLUSTER_STATE=new\n")
+            state.put(ETCD_BOOTSTRAP, BOOTSTRAP_SETTINGS)
         units.start(self.units(to))
         if self.server and self.units(to) and not wait(self.listens):
             raise texts.Refusal("adoption_patroni_silent", self.units(to)[0])
         if self.server and to == "old":
             self.return_to_own_unit(self.server)
+
+    def synchronous_primary(self, to: Side) -> Server | None:
+        """Returns the host's server, if it is a running primary whose standbys the Patronis of both sides choose."""
+        is_synchronous = all(self.manifest["settings"].get(side, {}).get("synchronous_mode") for side in ("old", to))
+        return self.server if self.server and is_synchronous and all(self.server.state().values()) else None
 
     def place_files(self, to: Side) -> None:
         if self.name == "etcd":

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use super::hosts::{STATE, Statuses};
+use super::pause::unpin;
 use super::{Adoption, Report};
 use crate::apply::ApplyError;
 use crate::apply::install::forecast;
@@ -33,14 +34,14 @@ pub(super) async fn discard(adoption: &mut Adoption, session: &Session<'_>) -> R
     Ok(())
 }
 
-/// Only its record matters, which names `--finish` and `--undo`.
+/// Its record names `--finish` and `--undo`.
 pub(super) struct AwaitFinish;
 
 impl Stage<Adoption> for AwaitFinish {
     const NAME: &'static str = AWAITS_FINISH;
 
-    async fn run(&self, _: &mut Adoption, _: &Session<'_>) -> Result<(), ApplyError> {
-        Ok(())
+    async fn run(&self, _: &mut Adoption, session: &Session<'_>) -> Result<(), ApplyError> {
+        unpin(session).await
     }
 }
 
@@ -122,6 +123,7 @@ impl Stage<Adoption> for Finish {
         if !adoption.is_adopted {
             return Err(ApplyError::changed_since_planning());
         }
+        unpin(session).await?;
         let title = msg!("moving the old files to /var/lib/quorate/before-adoption");
         task::perform(session.events, session.fleet.hosts(), title, &AdoptionStep::Finish).await
     }

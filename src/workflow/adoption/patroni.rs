@@ -60,7 +60,8 @@ impl Stage<Adoption> for Seed {
 
     async fn run(&self, adoption: &mut Adoption, session: &Session<'_>) -> Result<(), ApplyError> {
         let primary = adoption.hosts.primary(session)?.map(|host| host.name.to_string());
-        let change = StoreChange::Seed { sync: adoption.takeover.sync.clone(), primary };
+        let (sync, has_absent_hosts) = (adoption.takeover.sync.clone(), !adoption.left_out.is_empty());
+        let change = StoreChange::Seed { sync, primary, has_absent_hosts };
         adoption.hosts.store(session, adoption.goal.side(), change).await.map(drop)
     }
 }
@@ -72,7 +73,7 @@ impl Stage<Adoption> for SwitchPatroni {
     const NAME: &'static str = "patroni";
 
     async fn is_complete(&self, adoption: &Adoption, _: &Session<'_>) -> Result<bool, ApplyError> {
-        Ok(adoption.has_nothing_to_switch())
+        Ok(!adoption.is_paused)
     }
 
     async fn run(&self, adoption: &mut Adoption, session: &Session<'_>) -> Result<(), ApplyError> {
@@ -81,11 +82,15 @@ impl Stage<Adoption> for SwitchPatroni {
         let mut members = hosts.select(session, |status| status.server.is_some());
         members.sort_by_key(|member| Some(&member.name) == primary);
         let joining = hosts.select(session, |status| runs(status, to, AdoptedService::Patroni));
+        let stopped = hosts.select(session, |status| status.server.is_some_and(|server| !server.is_running));
         for member in members {
             switch(session, &[member], AdoptedService::Patroni, to, false).await?;
             if joining.iter().any(|host| host.name == member.name) {
                 wait(session, msg!("{node} to join the cluster", node = member.name), async || {
-                    Ok(hosts.store(session, to, StoreChange::Read).await?.members.contains_key(member.name.as_str()))
+                    let keys = hosts.store(session, to, StoreChange::Read).await?;
+                    let is_stopped = stopped.iter().any(|host| host.name == member.name);
+                    let name = member.name.to_string();
+                    Ok(keys.running.contains(&name) || (is_stopped && keys.members.contains_key(&name)))
                 })
                 .await?;
             }

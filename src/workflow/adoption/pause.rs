@@ -75,16 +75,21 @@ async fn resume(adoption: &mut Adoption, session: &Session<'_>, side: Side) -> R
     let since = adoption.takeover.paused_at.take();
     adoption.failover_off_seconds =
         since.map(|since| jiff::Timestamp::now().as_second().saturating_sub(since).unsigned_abs());
-    unpin(session).await
+    unpin_when_resumed(session).await
 }
 
-/// A Patroni that has just started can clear `synchronous_standby_names` when it reads the end of the pause. So this comes afterwards.
-async fn unpin(session: &Session<'_>) -> Result<(), ApplyError> {
+/// A Patroni before 3.1 clears `synchronous_standby_names` when it reads the end of the pause. So this comes afterwards.
+async fn unpin_when_resumed(session: &Session<'_>) -> Result<(), ApplyError> {
     wait(session, msg!("all members to apply the new PostgreSQL parameters"), async || {
         let is_late = |status: &AdoptionStatus| status.is_patroni_running && !status.is_patroni_unpaused;
         Ok(Statuses::read(session).await?.select(session, is_late).is_empty())
     })
     .await?;
+    unpin(session).await
+}
+
+/// A host that was skipped can still have the pin, so the last stages repeat this.
+pub(super) async fn unpin(session: &Session<'_>) -> Result<(), ApplyError> {
     let servers = Statuses::read(session).await?.select(session, |status| status.server.is_some());
     let title = msg!("returning the choice of the synchronous standby to Patroni");
     task::perform(session.events, servers, title, &AdoptionStep::UnpinStandbys).await
@@ -128,8 +133,8 @@ impl Stage<Adoption> for Pause {
             wait_for_mode(hosts, session, side, &members, true).await?;
             adoption.hosts = Statuses::read(session).await?;
             let Some(primary) = adoption.hosts.primary(session)? else {
-                // An earlier run has completed the pause, so no replica has been promoted since.
-                if earlier.is_some() {
+                // An earlier run has completed the pause, or there is no replica, so none has been promoted.
+                if earlier.is_some() || !adoption.hosts.has(Side::Old, AdoptedService::Patroni) {
                     continue;
                 }
                 // A failover may be in progress, and only Patroni can complete it.
@@ -163,6 +168,10 @@ impl Stage<Adoption> for Resume {
     }
 
     async fn run(&self, adoption: &mut Adoption, session: &Session<'_>) -> Result<(), ApplyError> {
-        if adoption.is_paused { resume(adoption, session, adoption.goal.side()).await } else { unpin(session).await }
+        if adoption.is_paused {
+            resume(adoption, session, adoption.goal.side()).await
+        } else {
+            unpin_when_resumed(session).await
+        }
     }
 }

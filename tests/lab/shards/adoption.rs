@@ -3,6 +3,7 @@
 mod starting_point;
 mod steps;
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use serde_json::{Value, json};
@@ -45,6 +46,9 @@ fn the_articles_cluster() {
     adoption.assert_old_files();
     adoption.adopt();
     adoption.undo();
+    let samples = standby_names.lines(Mark::default());
+    let values: BTreeSet<_> = samples.iter().filter_map(|sample| Some(sample.split_once('[')?.1)).collect();
+    assert_eq!(values.len(), 1, "the synchronous standby has changed: {values:?}");
 
     StartingPoint::Article.wait_for_slot(stage);
     let former = stage.leader();
@@ -145,12 +149,15 @@ fn a_single_server() {
     assert_eq!(refused.finding_ids(&["down"]), ["adopt.direct-clients"]);
     adoption.finish();
 
+    // The copies of the slot on the new replicas begin later, so a switchover is refused until it has been read.
+    adoption.read_slot();
     let former = adoption.stage.leader();
-    adoption.run(&["switchover", "--yes"]);
+    until("the replicas to protect the slot", || {
+        (adoption.stage.run(&["switchover", "--yes"]).code != 5).then_some(())
+    });
     assert_ne!(adoption.stage.leader(), former);
     let settings = "SELECT current_setting('work_mem'), current_setting('max_connections'), current_setting('ssl')";
     assert_eq!(adoption.stage.everywhere(settings), ["9MB|150|on"; 3]);
-    adoption.read_slot();
     adoption.down();
 }
 
