@@ -7,6 +7,167 @@ Generated from src/protocol/ and src/health/, which document the fields. Do not 
 from typing import Any, Literal, Optional, TypedDict, Union
 
 
+class AdoptedServer(TypedDict):
+    data_directory: str
+    programs: str
+    port: int
+    config_file: str
+    hba_file: str
+    ident_file: str
+    old_units: list[str]
+    python: str
+    member_slots: list[str]
+
+
+AdoptedService = Literal[
+    "etcd",
+    "patroni",
+    "haproxy",
+    "keepalived",
+]
+
+
+Side = Literal[
+    "old",
+    "new",
+]
+
+
+class ServiceSides(TypedDict):
+    current: Optional[Side]
+    runs_on: list[Side]
+
+
+class ServerState(TypedDict):
+    is_running: bool
+    is_primary: bool
+
+
+class AdoptionStatus(TypedDict):
+    services: dict[AdoptedService, ServiceSides]
+    server: Optional[ServerState]
+    is_patroni_running: bool
+    is_patroni_unpaused: bool
+    has_vip: bool
+
+
+class AdoptionStepStatus(TypedDict):
+    kind: Literal["status"]
+
+
+class ServiceAdoption(TypedDict):
+    service: AdoptedService
+    old_units: list[str]
+    unit: str
+    files: list[str]
+    links: dict[str, str]
+
+
+class HostAdoption(TypedDict):
+    services: list[ServiceAdoption]
+    server: Optional[AdoptedServer]
+    masked_units: list[str]
+    directories: list[str]
+    etcd_directory: str
+    patroni_address: str
+    vip: Optional[str]
+    settings: Any
+
+
+class AdoptionStepKeepOld(TypedDict):
+    kind: Literal["keep_old"]
+    plan: HostAdoption
+
+
+class AdoptionStepKeepNew(TypedDict):
+    kind: Literal["keep_new"]
+
+
+class StoreChangeRead(TypedDict):
+    kind: Literal["read"]
+
+
+class StoreChangePause(TypedDict):
+    kind: Literal["pause"]
+
+
+class StoreChangeSeed(TypedDict):
+    kind: Literal["seed"]
+    sync: Any
+    primary: Optional[str]
+    has_absent_hosts: bool
+
+
+class StoreChangeResume(TypedDict):
+    kind: Literal["resume"]
+
+
+StoreChange = Union[
+    StoreChangeRead,
+    StoreChangePause,
+    StoreChangeSeed,
+    StoreChangeResume,
+]
+
+
+class AdoptionStepStore(TypedDict):
+    kind: Literal["store"]
+    side: Side
+    change: StoreChange
+
+
+class AdoptionStepPinStandbys(TypedDict):
+    kind: Literal["pin_standbys"]
+
+
+class AdoptionStepUnpinStandbys(TypedDict):
+    kind: Literal["unpin_standbys"]
+
+
+class AdoptionStepStartPrimary(TypedDict):
+    kind: Literal["start_primary"]
+
+
+class AdoptionStepStop(TypedDict):
+    kind: Literal["stop"]
+    service: AdoptedService
+
+
+class AdoptionStepSwitch(TypedDict):
+    kind: Literal["switch"]
+    service: AdoptedService
+    to: Side
+    awaits_release: bool
+
+
+class AdoptionStepSessions(TypedDict):
+    kind: Literal["sessions"]
+
+
+class AdoptionStepDiscard(TypedDict):
+    kind: Literal["discard"]
+
+
+class AdoptionStepFinish(TypedDict):
+    kind: Literal["finish"]
+
+
+AdoptionStep = Union[
+    AdoptionStepStatus,
+    AdoptionStepKeepOld,
+    AdoptionStepKeepNew,
+    AdoptionStepStore,
+    AdoptionStepPinStandbys,
+    AdoptionStepUnpinStandbys,
+    AdoptionStepStartPrimary,
+    AdoptionStepStop,
+    AdoptionStepSwitch,
+    AdoptionStepSessions,
+    AdoptionStepDiscard,
+    AdoptionStepFinish,
+]
+
+
 class ArchiveEnd(TypedDict):
     segment: str
     lsn: int
@@ -1298,6 +1459,11 @@ class Restored(_RestoredOptional):
     notes: list[Notice]
 
 
+class Sessions(TypedDict):
+    source: Optional[str]
+    clients: list[str]
+
+
 class SiteStepDemote(TypedDict):
     kind: Literal["demote"]
     patroni: LocalPatroni
@@ -1411,6 +1577,14 @@ class StoppedData(TypedDict):
     was_primary: bool
     lsn: int
     is_contained: bool
+
+
+class StoreKeys(TypedDict):
+    is_paused: bool
+    leader: Optional[str]
+    sync: Any
+    members: dict[str, bool]
+    running: list[str]
 
 
 class UpgradeStepStatus(TypedDict):
@@ -1599,6 +1773,7 @@ class TaskRequest(TypedDict, total=False):
     upgrade: UpgradeStep
     site: SiteStep
     extract: ExtractRequest
+    adoption: AdoptionStep
 
 
 class TaskResult(TypedDict, total=False):

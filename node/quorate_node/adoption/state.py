@@ -13,7 +13,7 @@ from ..common.files import sync_directory, write_durably
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Optional, TypedDict
+    from typing import Any, TypedDict
 
     from ..protocol import AdoptedService, HostAdoption, Side
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
         directories: dict[Side, dict[str, list[int]]]
         patroni: dict[Side, PatroniProgram]
         settings: dict[Side, Any]
-        old_etcd_directory: Optional[str]
+        old_etcd_directory: str | None
         old_slots: list[str]
         # The sides whose Patroni takes over the settings of a running server at its start. Releases before 3.1 do not.
         reading_sides: list[Side]
