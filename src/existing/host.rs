@@ -276,6 +276,11 @@ impl ExistingHost {
         self.services.iter().find(|service| service.program == program)
     }
 
+    /// Returns the connection poolers that run on it.
+    pub fn poolers(&self) -> impl Iterator<Item = &String> {
+        self.other_programs.iter().filter(|program| matches!(program.as_str(), "pgbouncer" | "pgpool"))
+    }
+
     /// Returns whether its PostgreSQL is a primary.
     pub fn is_primary(&self) -> bool {
         self.postgresql.as_ref().is_some_and(|server| server.is_primary)

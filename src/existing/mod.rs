@@ -20,7 +20,7 @@ pub use haproxy::{OldHaproxy, OldRoute, Target};
 pub use host::{ExistingHost, OldService, Program};
 pub use keepalived::OldKeepalived;
 pub use patroni::{ListedMember, OldMember, OldPatroni};
-pub use postgresql::{OldPostgresql, OldSlot, is_archiving_parameter};
+pub use postgresql::{OldPostgresql, OldRules, OldSlot, is_archiving_parameter};
 pub use settings::{NO_LAG_LIMIT, Setting, size};
 
 use crate::cluster::{Catalog, NodeName, SecretName};

@@ -84,6 +84,17 @@ pub struct OldSlot {
     pub plugin: Option<String>,
 }
 
+/// The rules of an old `pg_hba.conf`, by what becomes of them.
+#[derive(Default)]
+pub struct OldRules {
+    /// The rules that the inventory must have.
+    pub kept: Vec<String>,
+    /// The rules for clients on an address that PostgreSQL will no longer listen on.
+    pub unreachable: Vec<String>,
+    /// The rules that quorate's own replace, or that match no client now either.
+    pub replaced: Vec<String>,
+}
+
 /// Returns whether a parameter stores WAL in an archive, or fetches it from there.
 pub fn is_archiving_parameter(name: &str) -> bool {
     is_listed(
@@ -105,6 +116,25 @@ impl OldPostgresql {
             .is_none_or(|stored| stored.starts_with("md5") || Verifier::new(stored.clone()).accepts(password.expose()))
     }
 
+    /// Returns whether it accepts connections on a loopback address.
+    pub fn listens_on_loopback(&self) -> bool {
+        let is_local = |address: IpAddr| address.is_loopback() || address.is_unspecified();
+        let mut entries = self.setting("listen_addresses").split(',').map(str::trim);
+        entries.any(|entry| matches!(entry, "*" | "localhost") || entry.parse().is_ok_and(is_local))
+    }
+
+    /// Returns the rule that lets other users of the host log in as the superuser through the socket.
+    pub fn superuser_rule(&self) -> Option<&String> {
+        let names_it = |name: &Name| matches!(name, Name::All) || *name == Name::Exact(SUPERUSER.to_owned());
+        let rules = self.rules.iter().filter_map(|line| Some((line, HbaRule::parse(line).ok()?)));
+        let rules = rules.filter(|(_, rule)| {
+            rule.address.is_none() && rule.roles().iter().any(names_it) && rule.databases() != [Name::Replication]
+        });
+        let is_closed = |rule: &HbaRule| rule.method == "peer" || rule.rejects();
+        let mut reached = rules.take_while(|(_, rule)| !is_closed(rule) || !rule.databases().contains(&Name::All));
+        reached.find(|(_, rule)| !is_closed(rule)).map(|(line, _)| line)
+    }
+
     /// Returns whether its archiver stores WAL.
     fn archives(&self) -> bool {
         let does_nothing = matches!(
@@ -116,6 +146,13 @@ impl OldPostgresql {
 }
 
 impl Existing {
+    /// Returns the roles that log in with an MD5 hash, except those whose password `adopt` stores again.
+    pub fn md5_roles(&self) -> Vec<&String> {
+        let roles = self.catalog().into_iter().flat_map(|catalog| &catalog.roles);
+        let roles = roles.filter(|role| role.has("login") && role.password.as_deref() == Some("md5"));
+        roles.map(|role| &role.name).filter(|name| *name != REPLICATION_ROLE && *name != REWIND_ROLE).collect()
+    }
+
     /// Returns the slots of the primary that do not belong to a member.
     pub fn slots(&self) -> Vec<&OldSlot> {
         let members = self.patroni.iter().flat_map(|patroni| &patroni.members);
@@ -186,15 +223,14 @@ impl Existing {
         all
     }
 
-    /// Returns the rules of a server that the inventory must have, and those that have no place in it because quorate's own rules
-    /// replace them or because PostgreSQL will not listen on their addresses. `md5` becomes `scram-sha-256`.
-    pub fn rules(&self, server: &OldPostgresql) -> (Vec<String>, Vec<String>) {
+    /// Sorts the rules of a server. `md5` becomes `scram-sha-256`.
+    pub fn rules(&self, server: &OldPostgresql) -> OldRules {
         let addresses: Vec<IpAddr> = self.hosts.iter().flat_map(|host| host.addresses.clone()).collect();
         let is_ipv6 = self.primary().and_then(|(host, _)| self.address(host)).is_some_and(|address| address.is_ipv6());
         let has_other_standbys =
             self.servers().iter().flat_map(|(_, one)| &one.standbys).any(|one| !addresses.contains(one));
         let rewind = self.hosts.iter().find_map(|host| host.member.as_ref()?.role("rewind"));
-        let (mut kept, mut replaced) = (Vec::new(), Vec::new());
+        let OldRules { mut kept, mut unreachable, mut replaced } = OldRules::default();
         for line in &server.rules {
             let Ok(mut rule) = HbaRule::parse(line) else {
                 kept.push(line.clone());
@@ -221,6 +257,12 @@ impl Existing {
             let is_superuser = rule.address.is_none() && rule.user == SUPERUSER && rule.method == "peer";
             let list = if is_superuser || (is_own && is_one_node) {
                 continue;
+            } else if is_unreachable
+                && server.listens_on_loopback()
+                && !rule.rejects()
+                && rule.databases() != [Name::Replication]
+            {
+                &mut unreachable
             } else if is_unreachable || (is_own && !has_other_standbys) {
                 &mut replaced
             } else {
@@ -243,6 +285,6 @@ impl Existing {
         {
             kept.push(NO_PLAIN_TEXT.to_owned());
         }
-        (kept, replaced)
+        OldRules { kept, unreachable, replaced }
     }
 }

@@ -155,8 +155,11 @@ impl Draft {
         for entry in values {
             self.add(None, "postgresql", entry.text);
         }
+        if !existing.md5_roles().is_empty() {
+            self.set(None, "postgresql.md5_passwords", "yes");
+        }
         self.parameters(existing);
-        let rules = existing.primary().map(|(_, server)| existing.rules(server).0).unwrap_or_default();
+        let rules = existing.primary().map(|(_, server)| existing.rules(server).kept).unwrap_or_default();
         for rule in
             rules.iter().filter(|rule| rule.split(' ').all(|word| !word.contains('=') || !is_confidential(word)))
         {

@@ -203,7 +203,8 @@ impl Old {
             }
             if daemons.contains_key("postgresql") {
                 let server: OldPostgresql = serde_json::from_value(self.server.clone()).unwrap();
-                let catalog = json!({"major": server.major, "roles": [{"name": "postgres", "attributes": ["login", "superuser"]}]});
+                let role = json!({"name": "postgres", "attributes": ["login", "superuser"], "password": self.server["superuser_hash"]});
+                let catalog = json!({"major": server.major, "roles": [role]});
                 let catalog = (number == 1).then(|| serde_json::from_value::<Catalog>(catalog).unwrap());
                 host.postgresql = Some(OldPostgresql { is_primary: number == 1, catalog, ..server });
             }

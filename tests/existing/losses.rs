@@ -11,6 +11,9 @@ fn each_loss_is_reported_by_its_key() {
     let archive = |command| old().parameters(&[("archive_mode", "on"), ("archive_command", command)]);
     let rule = |rule: &str| old().with(|old| old.server["rules"] = json!([rule, "host all all all md5"]));
     let cases = [
+        (rule("host all all 127.0.0.1 255.255.255.255 md5"), "hba", "127.0.0.1/32"),
+        (rule("local all all md5"), "hba", "only the operating system user postgres"),
+        (old().record("pgbouncer", "pid", "9"), "hba", "pgbouncer"),
         (old().replace("keepalived", "10.0.0.9", "10.0.0.9 dev ens192 label ens192:0"), "keepalived", "label"),
         (old().append("patroni", "    callbacks: {on_stop: /bin/canary}"), "callbacks", "postgresql.callbacks.on_stop"),
         (
@@ -77,8 +80,17 @@ fn what_has_no_effect_or_is_kept_is_no_loss() {
     ] {
         assert_passes(&old.findings());
     }
-    let variable = old().record("patroni", "environment", "TZ=Asia/Tokyo");
-    assert_passes(&variable.findings_after("patroni:\n", "patroni:\n  unit: [Environment=TZ=Asia/Tokyo]\n"));
+    let limit = old().record("patroni", "unit_text", "# /etc/systemd/system/patroni.service\nLimitMEMLOCK=infinity");
+    assert_passes(&limit.findings_after("patroni:\n", "patroni:\n  unit: [LimitMEMLOCK=infinity]\n"));
+    let rules = json!([
+        "local all postgres peer",
+        "local all all md5",
+        "host all all ::1/128 md5",
+        "host replication all 127.0.0.1/32 md5"
+    ]);
+    let unused =
+        old().parameters(&[("listen_addresses", "10.0.0.1,10.0.0.2,10.0.0.3")]).record("pgbouncer", "pid", "9");
+    assert_passes(&unused.with(|old| old.server["rules"] = rules).findings());
 }
 
 #[test]

@@ -109,3 +109,10 @@ fn no_inventory_is_written_for_hosts_that_cannot_be_described() {
     let alone = Old::single().with(|old| old.hosts.truncate(1));
     assert_fails(&adoption::undescribable(&alone.existing()), "adopt.host", "three hosts");
 }
+
+#[test]
+fn a_superuser_with_an_md5_password_is_not_locked_out() {
+    let old = Old::article().with(|old| old.server["superuser_hash"] = json!("md5"));
+    assert_passes(&old.findings());
+    assert_fails(&old.findings_after("  md5_passwords: yes\n", ""), "adopt.role", "`postgres`");
+}

@@ -5,9 +5,10 @@ import json
 import ssl
 import sys
 import urllib.request
+from typing import Any
 
 
-def fetch(url, body=None, headers=None, context=None):
+def fetch(url: str, body: Any = None, headers: Any = None, context: Any = None) -> Any:
     if context is None:
         # The peer is the local Patroni, and the request has no secret.
         context = ssl.create_default_context()
@@ -19,24 +20,24 @@ def fetch(url, body=None, headers=None, context=None):
         return json.loads(response.read().decode())
 
 
-def encoded(text):
+def encoded(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def count_v2(node, prefix):
+def count_v2(node: Any, prefix: str) -> int:
     if node.get("dir"):
         return sum(count_v2(child, prefix) for child in node.get("nodes", []))
     return int(not node["key"].startswith(prefix))
 
 
-def read_v2(url, etcd, prefix, context, found):
+def read_v2(url: str, etcd: Any, prefix: str, context: ssl.SSLContext, found: Any) -> int:
     login = "username" in etcd and encoded(f"{etcd['username']}:{etcd.get('password')}")
     headers = {"Authorization": "Basic " + login} if login else {}
     found["members"] = fetch(url + "/v2/members", None, headers, context)["members"]
     return count_v2(fetch(url + "/v2/keys/?recursive=true", None, headers, context)["node"], prefix)
 
 
-def read_v3(url, etcd, prefix, context, found):
+def read_v3(url: str, etcd: Any, prefix: str, context: ssl.SSLContext, found: Any) -> int:
     is_old = fetch(url + "/version", None, None, context)["etcdserver"].startswith("3.3.")
     url += "/v3beta" if is_old else "/v3"
     headers = {}
@@ -48,7 +49,7 @@ def read_v3(url, etcd, prefix, context, found):
             pass  # Authentication may be off.
     found["members"] = fetch(url + "/cluster/member/list", {}, headers, context)["members"]
 
-    def count(first, end):
+    def count(first: str, end: str) -> int:
         body = {"key": encoded(first), "range_end": encoded(end), "count_only": True}
         return int(fetch(url + "/kv/range", body, headers, context).get("count", 0))
 
@@ -56,13 +57,13 @@ def read_v3(url, etcd, prefix, context, found):
     return count("\0", prefix) + count(prefix[:-1] + "0", "\0")
 
 
-def read_etcd(etcd, readers, prefix):
+def read_etcd(etcd: Any, readers: Any, prefix: str) -> Any:
     hosts = etcd.get("hosts") or etcd.get("url") or etcd.get("host") or []
     hosts = hosts if isinstance(hosts, list) else hosts.strip("[]").split(",")
     context = ssl.create_default_context(cafile=etcd.get("cacert"))
     if etcd.get("cert"):
         context.load_cert_chain(etcd["cert"], etcd.get("key"))
-    found = {"members": []}
+    found: Any = {"members": []}
     for host in (host.strip(" '\"") for host in hosts):
         url = host if "://" in host else f"{etcd.get('protocol', 'http')}://{host}"
         url = url.rstrip("/") + ("" if url.rstrip("/").rpartition(":")[2].isdigit() else ":2379")
@@ -78,7 +79,7 @@ def read_etcd(etcd, readers, prefix):
     return found
 
 
-def main():
+def main() -> None:
     request = json.load(sys.stdin)
     url, configuration = request["url"], request["configuration"]
     result = {name: fetch(url + path) for name, path in [("status", "/patroni"), ("cluster", "/cluster"), ("config", "/config")]}

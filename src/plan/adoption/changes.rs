@@ -36,9 +36,9 @@ pub(super) fn describe(review: &mut Review<'_>) {
         review.note(CLUSTER, msg!("the VIP {vip} no longer returns to a preferred node"), Message::default());
     }
     for host in &existing.hosts {
-        for program in host.other_programs.iter().filter(|program| matches!(program.as_str(), "pgbouncer" | "pgpool")) {
+        for program in host.poolers() {
             let text = msg!("{program} is left alone, and quorate does not manage it");
-            review.note(&host.name, text, msg!("Point it to HAProxy or to the socket. PostgreSQL will not listen on 127.0.0.1 after `quorate adopt --finish`."));
+            review.note(&host.name, text, msg!("Make sure that it connects to HAProxy or to the socket."));
         }
     }
     logins(review, server);
@@ -60,7 +60,7 @@ fn logins(review: &mut Review<'_>, server: &OldPostgresql) {
         text,
         msg!("PostgreSQL sees only the proxy's address. To limit the clients, set `haproxy.allow_from`."),
     );
-    if let Some(rules) = listed(review.existing.rules(server).1.iter().map(|rule| without_options(rule))) {
+    if let Some(rules) = listed(review.existing.rules(server).replaced.iter().map(|rule| without_options(rule))) {
         let text = msg!(
             "these rules of pg_hba.conf are dropped, because PostgreSQL will listen only on the node's address and accept replication only from the nodes: {rules}"
         );

@@ -17,6 +17,7 @@ pub(super) fn check(review: &mut Review<'_>) {
         if let Some(server) = &host.postgresql {
             parameters(review, node, host, server);
             rules(review, node, server);
+            local_clients(review, host, server);
         }
     }
     leftovers(review, CLUSTER, existing.patroni.iter().flat_map(crate::existing::OldPatroni::leftovers).collect());
@@ -51,20 +52,9 @@ pub(super) fn check(review: &mut Review<'_>) {
     }
 }
 
-/// Returns whether a line of `patroni.unit` keeps a variable or a directive of the old unit.
+/// Returns whether a line of `patroni.unit` keeps a directive of the old unit.
 fn is_in_unit(lines: &[String], leftover: &Leftover) -> bool {
-    let assignment = format!("{}=", leftover.key);
-    lines.iter().any(|line| match leftover.kind {
-        LeftoverKind::Unit => line.starts_with(&assignment),
-        // The content of a file on the hosts is the user's responsibility.
-        LeftoverKind::Variable => {
-            line.starts_with("EnvironmentFile=")
-                || line
-                    .strip_prefix("Environment=")
-                    .is_some_and(|all| all.split([' ', '"', '\'']).any(|one| one.starts_with(&assignment)))
-        }
-        _ => false,
-    })
+    leftover.kind == LeftoverKind::Unit && lines.iter().any(|line| line.split('=').next() == Some(&leftover.key))
 }
 
 fn leftovers(review: &mut Review<'_>, subject: &str, all: Vec<Leftover>) {
@@ -87,13 +77,13 @@ fn leftovers(review: &mut Review<'_>, subject: &str, all: Vec<Leftover>) {
                 ENVIRONMENT,
                 msg!("PostgreSQL would lose these environment variables of `{place}`: {keys}"),
                 msg!(
-                    "An archive command or an extension may need them. To keep them, add `Environment=NAME=VALUE` or `EnvironmentFile=PATH` to `patroni.unit`."
+                    "The inventory cannot keep them. If an archive command needs them, let it read them from a file, for example with `envdir`."
                 ),
             ),
             LeftoverKind::Unit => (
                 ENVIRONMENT,
                 unknown,
-                msg!("To keep a directive, add it to `patroni.unit`. Otherwise, PostgreSQL runs without it."),
+                msg!("`patroni.unit` can keep a limit or a sandboxing directive. PostgreSQL runs without the others."),
             ),
             LeftoverKind::Patroni | LeftoverKind::Etcd => (
                 SETTINGS,
@@ -176,7 +166,7 @@ fn rules(review: &mut Review<'_>, node: &Node, server: &OldPostgresql) {
         next = found.map_or(next, |(index, _)| index + 1);
         found.is_some()
     };
-    let old = review.existing.rules(server).0;
+    let old = review.existing.rules(server).kept;
     if let Some(rules) = listed(old.iter().filter(|rule| !is_kept(rule)).map(|rule| without_options(rule))) {
         let text = msg!(
             "the inventory lacks these rules of {file}, or has them in another order: {rules}",
@@ -195,5 +185,24 @@ fn rules(review: &mut Review<'_>, node: &Node, server: &OldPostgresql) {
             text,
             msg!("Their users can no longer log in. Give them a password, or a role of their own name."),
         );
+    }
+}
+
+/// Reports the logins on the host itself that quorate's own rules and addresses end.
+fn local_clients(review: &mut Review<'_>, host: &ExistingHost, server: &OldPostgresql) {
+    let (old, file) = (review.existing.rules(server), &server.hba_file);
+    let hint = || msg!("Their clients are rejected from then on. Point them to the socket or to HAProxy first.");
+    if let Some(rules) = listed(old.unreachable.iter().map(|rule| without_options(rule))) {
+        review.lose(HBA, &host.name, msg!("`quorate adopt` removes these rules of {file}, because quorate's PostgreSQL listens only on the node's address: {rules}"), hint());
+    }
+    for program in host.poolers().filter(|_| server.listens_on_loopback()) {
+        review.lose(HBA, &host.name, msg!("{program} may connect to PostgreSQL through the loopback address, which stops working during the adoption"), hint());
+    }
+    if let Some(rule) = server.superuser_rule() {
+        let text = msg!(
+            "from `quorate adopt` on, only the operating system user postgres can use the socket as the role postgres, although {file} has `{rule}`",
+            rule = without_options(rule)
+        );
+        review.lose(HBA, &host.name, text, msg!("Run such programs with `sudo -u postgres`, or give them another role. Then put `local all postgres peer` first in that file."));
     }
 }

@@ -34,6 +34,14 @@ pub(super) fn check(review: &mut Review<'_>) {
         );
         review.refuse(ROLE, CLUSTER, text, hint);
     }
+    if let Some(roles) = listed(existing.md5_roles()).filter(|_| !cluster.postgresql.md5_passwords) {
+        review.refuse(
+            ROLE,
+            CLUSTER,
+            msg!("these roles have an MD5 password, so quorate's rules would reject them: {roles}"),
+            msg!("Set `postgresql.md5_passwords: yes`, or set their passwords again with SCRAM."),
+        );
+    }
     if let Some((host, server)) = existing.primary() {
         primary(review, host, server);
     }
