@@ -99,7 +99,8 @@ class Switch:
                 # Such a Patroni reads the value only if it comes from its own file.
                 if to in self.manifest["reading_sides"]:
                     primary.remove_marked_lines(primary.automatic_file)
-        if awaits_release and (vip := self.plan["vip"]) and not self.is_active() and not wait(lambda: not network.claimants(vip)["heard"]):
+        vip = self.plan["vip"] or ""
+        if awaits_release and vip and not self.is_active() and not wait(lambda: not network.claimants(vip)["heard"]):
             raise texts.Refusal("adoption_vip_held", vip)
         units.set_enabled([unit for unit in self.units(to) if to == "new" or unit in self.manifest["enabled_units"]], True)
         units.systemctl("daemon-reload")

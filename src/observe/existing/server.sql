@@ -20,9 +20,12 @@ SELECT jsonb_build_object(
             FROM file f LEFT JOIN pg_settings s ON lower(s.name) = lower(f.name) WHERE error IS NULL)
         || (SELECT coalesce(jsonb_object_agg(lower(name), current_setting(name)), '{}') FROM pg_settings WHERE source = 'command line'),
     'running', (SELECT jsonb_object_agg(lower(name), current_setting(name)) FROM pg_settings),
-    'pending_restart', ARRAY(SELECT name FROM pg_settings WHERE pending_restart),
-    'invalid_files', ARRAY(SELECT coalesce(sourcefile, current_setting('config_file')) FROM file
-            WHERE error IS NOT NULL AND NOT EXISTS (SELECT FROM pg_settings s WHERE s.name = file.name AND pending_restart)
+    -- Patroni removes the recovery parameters after a promotion, so every promoted primary has these.
+    'pending_restart', ARRAY(SELECT name FROM pg_settings
+        WHERE pending_restart AND name NOT LIKE 'recovery_target%' AND name <> 'restore_command'),
+    -- An error without a file is that of a removed parameter.
+    'invalid_files', ARRAY(SELECT sourcefile FROM file
+            WHERE error IS NOT NULL AND sourcefile IS NOT NULL AND NOT EXISTS (SELECT FROM pg_settings s WHERE s.name = file.name AND pending_restart)
         UNION SELECT current_setting('hba_file') FROM rule WHERE error IS NOT NULL),
     'rules', ARRAY(SELECT concat_ws(' ', type,
             (SELECT string_agg(regexp_replace(name, '^(.*[\s,#].*)$', '"\1"'), ',') FROM unnest(database) name),
