@@ -9,8 +9,11 @@ use unicode_width::UnicodeWidthStr as _;
 use super::Style;
 use crate::message::Language;
 
-const ENGLISH: [&str; 2] =
-    [include_str!("../../docs/reference/findings.md"), include_str!("../../docs/reference/checks.md")];
+const ENGLISH: [&str; 3] = [
+    include_str!("../../docs/reference/findings.md"),
+    include_str!("../../docs/reference/checks.md"),
+    include_str!("../../docs/reference/adoption.md"),
+];
 const JAPANESE: &str = include_str!("../../docs/reference/findings.ja.md");
 const EXIT_CODES: &str = include_str!("../../docs/reference/exit-codes.md");
 const EXIT_CODES_JAPANESE: &str = include_str!("../../docs/reference/exit-codes.ja.md");

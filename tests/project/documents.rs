@@ -5,8 +5,11 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-const ENGLISH: [&str; 2] =
-    [include_str!("../../docs/reference/findings.md"), include_str!("../../docs/reference/checks.md")];
+const ENGLISH: [&str; 3] = [
+    include_str!("../../docs/reference/findings.md"),
+    include_str!("../../docs/reference/checks.md"),
+    include_str!("../../docs/reference/adoption.md"),
+];
 const JAPANESE: &str = include_str!("../../docs/reference/findings.ja.md");
 
 /// What stands between backticks.
