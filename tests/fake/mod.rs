@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
 #![allow(clippy::result_large_err, reason = "the error of a run says much, and is made once")]
 
+mod adoption;
 pub(crate) mod bench;
 mod daemons;
 mod jobs;
@@ -30,6 +31,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, UNIX_EPOCH};
 
+pub(crate) use adoption::{Origin, is_adoption_query};
 pub(crate) use machine::{Live, Machine, Unit};
 pub(crate) use patroni::Member;
 pub(crate) use promotion::Slow;
@@ -171,6 +173,7 @@ pub(crate) struct World {
     pub(crate) workflows: workflow::Workflows,
     pub(crate) upgrades: upgrade::Upgrades,
     pub(crate) site: site::Site,
+    adoption: Option<adoption::Adoption>,
     /// Hosts without power.
     off: BTreeSet<NodeName>,
     /// What was seen and must not be.
@@ -253,13 +256,16 @@ impl Line {
 impl Transport for Line {
     fn run<'a>(&'a self, command: &'a Command) -> Answer<'a> {
         Box::pin(async move {
-            let (answer, after) = self.1.with(|world| {
+            let (mut answer, after) = self.1.with(|world| {
                 let (now, most) = world.at_once.entry(self.0.clone()).or_default();
                 *now += 1;
                 *most = (*now).max(*most);
                 world.arrive(&self.0, command)
             });
             tokio::time::sleep(after).await;
+            if let Ok(output) = &mut answer {
+                self.1.await_release(&self.0, output).await;
+            }
             self.1.with(|world| world.at_once.entry(self.0.clone()).or_default().0 -= 1);
             answer
         })
@@ -362,6 +368,7 @@ impl Shared {
             workflows: workflow::Workflows::default(),
             upgrades: upgrade::Upgrades::default(),
             site: site::Site::default(),
+            adoption: None,
             off: BTreeSet::new(),
             violations: Vec::new(),
             serving: false,
@@ -509,6 +516,7 @@ impl World {
         self.finish_promotion();
         self.look();
         self.elect();
+        self.run_adopted_daemons();
         self.watch();
     }
 
@@ -574,7 +582,7 @@ impl World {
         if self.lacks_service(name, command) {
             return (1, String::new(), Duration::ZERO);
         }
-        let done = self.act(name, command);
+        let done = self.adoption_command(name, command).unwrap_or_else(|| self.act(name, command));
         self.watch();
         done
     }
