@@ -1,6 +1,6 @@
 //! What only a host can tell about itself, as far as the files that quorate writes depend on it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::{Daemon, Interface, Version, words};
@@ -71,6 +71,15 @@ impl Arch {
     }
 }
 
+/// The PostgreSQL servers that a host has.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct InstalledServers {
+    /// The major versions whose programs are installed.
+    pub majors: BTreeSet<u16>,
+    /// The major version of the last configuration generation.
+    pub of_cluster: Option<u16>,
+}
+
 /// One host's facts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Facts {
@@ -98,6 +107,8 @@ pub struct Facts {
     pub selinux: bool,
     /// Whether `quorate extract` has held the replay of this delayed replica.
     pub holds_replay: bool,
+    /// Its PostgreSQL servers.
+    pub postgresql: InstalledServers,
     /// The name of the systemd-networkd file that configures the VIP's interface, such as `10-netplan-eth0.network`; `None` if networkd
     /// does not manage it.
     pub network_file: Option<String>,

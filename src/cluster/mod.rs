@@ -54,7 +54,7 @@ pub use digest::{hex, read_sha256sum, sha256};
 pub use endpoint::{Endpoint, OwnRoles, POSTGRESQL_SOCKET_FOLDER, ServicePort};
 pub use entry::{ClientNetwork, EntryAddress};
 pub use extension::{CRON, CRON_DATABASE, Extension, PRELOAD};
-pub use facts::{Arch, Facts, Os, OsFamily};
+pub use facts::{Arch, Facts, InstalledServers, Os, OsFamily};
 pub use grant::{Access, Grant};
 pub use hba::HbaRule;
 pub use locale::{Encoding, Locale, LocaleName, LocaleProvider};

@@ -211,8 +211,8 @@ impl<'a> Inputs<'a> {
         Ok(asked.unwrap_or(default))
     }
 
-    /// PostgreSQL's major version. It must be the same everywhere, so the first database node's system gives the default: the leader
-    /// can be any of them, and a standby of another major version can't follow it.
+    /// Returns PostgreSQL's major version, which all nodes share. By default, an installed cluster keeps its version, and a new one gets
+    /// that of the first database node's system.
     fn postgresql_version(self, node: &Node, facts: &Facts, platform: &dyn Platform) -> Result<u16, RenderError> {
         let source = self.cluster.postgresql.packages;
         let offered = platform.postgresql_versions(source);
@@ -221,8 +221,14 @@ impl<'a> Inputs<'a> {
             Some(first) => first.postgresql_versions(source).first(),
             None => offered.first(),
         };
-        let version = self.cluster.postgresql.version.or(default.copied()).unwrap_or_default();
-        if offered.contains(&version) || !node.runs(ComponentName::Postgresql) {
+        let hosts = self.cluster.database_nodes().filter_map(|node| self.facts.get(&node.name));
+        // A host that was skipped in a major upgrade still has the old version.
+        let installed = hosts.filter_map(|facts| facts.postgresql.of_cluster).max();
+        let version = self.cluster.postgresql.version.or(installed).or(default.copied()).unwrap_or_default();
+        if offered.contains(&version)
+            || facts.postgresql.majors.contains(&version)
+            || !node.runs(ComponentName::Postgresql)
+        {
             return Ok(version);
         }
         let list = offered.iter().map(u16::to_string).collect::<Vec<_>>().join(", ");

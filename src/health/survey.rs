@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use crate::cluster::{Arch, ClientNetwork, Daemon, Facts, Interface, Network, Os, Version, full_prefix};
+use crate::cluster::{
+    Arch, ClientNetwork, Daemon, Facts, InstalledServers, Interface, Network, Os, Version, full_prefix,
+};
 use crate::message::{Message, msg};
 
 /// A file system.
@@ -145,6 +147,8 @@ pub struct Survey {
     pub fapolicyd: Option<String>,
     /// The paths of Python 3.11 and 3.12, also those in Patroni's virtual environments. It is empty unless the host is a node of a cluster.
     pub pythons: Vec<String>,
+    /// Its PostgreSQL servers.
+    pub postgresql: InstalledServers,
 }
 
 /// Settings of a kernel that a database suffers from; `None` where it does not say.
@@ -285,6 +289,7 @@ impl Survey {
             ufw: self.firewall.ufw,
             selinux: self.selinux,
             holds_replay: self.holds_replay,
+            postgresql: self.postgresql.clone(),
             network_file: self.network_files.get(found.0).cloned(),
             packages: self.packages.clone(),
             openssl: None,

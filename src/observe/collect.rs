@@ -173,6 +173,7 @@ pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Findi
     }));
     // Not for the gates of a run, nor for its end: an old version that was asked for is no reason to hold a change up.
     findings.extend(plan::bad_versions_running(context.cluster, &observation.hosts, &observation.cluster_state));
+    findings.extend(plan::unmaintained_server(context.cluster, &observation.hosts));
     findings.extend(plan::unprotected_haproxy(&observation.desired));
     Ok(findings)
 }

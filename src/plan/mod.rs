@@ -106,7 +106,7 @@ pub use upgrade_phase::{
     OutdatedNode, UpgradePhase, can_reverse_undo, has_started, may_have_started_unseen, outdated_nodes,
 };
 pub use values::{HBA_FILE, HBA_KEY, ItemChange, ValueChange, item_changes, key_value};
-pub use versions::{bad_versions_planned, bad_versions_running, untested_versions};
+pub use versions::{bad_versions_planned, bad_versions_running, unmaintained_server, untested_versions};
 
 use crate::cluster::{ComponentName, NodeName};
 use crate::component::postgresql::Deviation;

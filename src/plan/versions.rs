@@ -5,6 +5,7 @@ use crate::cluster::{Cluster, ComponentName, Daemon, Node, NodeName, OsFamily, V
 use crate::component::releases::{self, Versions};
 use crate::component::{Desired, parts, pgbouncer, tested};
 use crate::health::{ClusterState, Finding};
+use crate::message::msg;
 use crate::platform;
 
 /// Returns the known bugs of the planned programs, of the running PostgreSQL servers, and of the packages that the hosts have or are
@@ -56,7 +57,28 @@ pub fn bad_versions_running(cluster: &Cluster, hosts: &Hosts, cluster_state: &Cl
     releases::judge(cluster, &versions)
 }
 
-/// Returns the notices about the programs that the hosts have or are about to get, if they are newer than any tested one.
+/// Returns the warning for a PostgreSQL that is installed, but that the hosts' operating system no longer offers.
+pub fn unmaintained_server(cluster: &Cluster, hosts: &Hosts) -> Option<Finding> {
+    let is_unmaintained = |host: &HostView| {
+        let platform = host.survey.as_ref().and_then(|survey| platform::of(survey.os.as_ref()?).ok());
+        platform.is_some_and(|platform| {
+            !platform.postgresql_versions(cluster.postgresql.packages).contains(&host.postgresql)
+        })
+    };
+    let servers = cluster.database_nodes().filter_map(|node| Some((&node.name, hosts.get(&node.name)?)));
+    let affected: Vec<_> = servers.filter(|(_, host)| host.facts.is_some() && is_unmaintained(host)).collect();
+    let text = msg!(
+        "PostgreSQL {major} gets no updates on {nodes}, because the operating system no longer offers it",
+        major = affected.first()?.1.postgresql,
+        nodes = parts::listed(affected.iter().map(|(name, _)| *name))
+    );
+    let hint = msg!(
+        "Raise `postgresql.version` and run `quorate upgrade --major`, or set `postgresql.packages: pgdg` and add that repository to the hosts."
+    );
+    Some(Finding::degraded("version.unmaintained", "cluster", text).remedy(hint))
+}
+
+/// Returns the notices about the programs that the hosts have or are about to get, if they are newer than any tested one or get no updates.
 pub fn untested_versions(cluster: &Cluster, desired: &Desired, hosts: &Hosts) -> Vec<Finding> {
     let mut versions = Versions::new();
     for program in desired.nodes.values().flat_map(|node| &node.programs) {
@@ -75,7 +97,7 @@ pub fn untested_versions(cluster: &Cluster, desired: &Desired, hosts: &Hosts) ->
             versions.entry(version).or_default().insert(&node.name);
         }
     }
-    tested::notices(&versions)
+    tested::notices(&versions).into_iter().chain(unmaintained_server(cluster, hosts)).collect()
 }
 
 /// Returns the packages of a node whose version the inventory cannot choose, with the names that they have on any supported system.

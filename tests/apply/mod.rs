@@ -19,6 +19,7 @@ pub(crate) mod forecast;
 mod host_away;
 mod leave;
 mod operations;
+mod other_release;
 mod pooler;
 mod promotion;
 mod recovered_secrets;

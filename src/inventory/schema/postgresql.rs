@@ -11,7 +11,7 @@ use crate::message::phrase;
 keys!(Postgresql {
     version: optional(
         Kind::Integer(*MAJOR_VERSIONS.start(), *MAJOR_VERSIONS.end()),
-        "(the default version of the operating system)",
+        "(the installed version; for a new cluster, the default version of the operating system)",
         "16",
         "The PostgreSQL major version. To raise it on an installed cluster, use `quorate upgrade --major`."
     ),

@@ -195,7 +195,7 @@ impl Preflight<'_> {
         let wanted = &self.cluster.postgresql;
         let offered = platform.postgresql_versions(wanted.packages);
         match wanted.version.filter(|_| node.has_role(NodeRole::Database)) {
-            Some(version) if !offered.contains(&version) => refuse(
+            Some(version) if !offered.contains(&version) && !survey.postgresql.majors.contains(&version) => refuse(
                 msg!(
                     "PostgreSQL {version} is not available for {os}; available versions: {versions}",
                     versions = Message::list(offered.iter().map(Message::verbatim))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use super::sections::{self, Section};
-use crate::cluster::{Cluster, Daemon, Node, NodeRole, Os, OsFamily, Version};
+use crate::cluster::{Cluster, Daemon, InstalledServers, Node, NodeRole, Os, OsFamily, Version};
 use crate::component;
 use crate::health::{AddressFault, Disk, FileFault, Firewalls, Kernel, Listener, Survey};
 use crate::platform;
@@ -99,6 +99,10 @@ impl Survey {
                 .filter_map(|line| line.strip_prefix("installed ")?.split_once(' '))
                 .map(|(package, version)| (package.to_owned(), version.to_owned()))
                 .collect(),
+            postgresql: InstalledServers {
+                majors: text("servers").split_whitespace().filter_map(major_in_path).collect(),
+                of_cluster: major_in_path(text("programs")),
+            },
             pythons: text("pythons").split_whitespace().map(str::to_owned).collect(),
             fapolicyd: (text("fapolicyd") == "active" && !is_permissive(text("fapolicyd_conf")))
                 .then(|| text("fapolicyd_rules").to_owned()),
@@ -270,6 +274,11 @@ fn file_fault(word: &str) -> Option<FileFault> {
 fn vrrp(section: &Section) -> Option<Vec<u8>> {
     (section.code == 0 && section.text != "skipped")
         .then(|| section.text.lines().filter_map(|line| line.trim().parse().ok()).collect())
+}
+
+/// Returns the major version in a path such as `/usr/lib/postgresql/17/bin` or `/usr/pgsql-17/bin`.
+fn major_in_path(path: &str) -> Option<u16> {
+    path.split(['/', '-']).find_map(|part| part.parse().ok())
 }
 
 #[cfg(test)]

@@ -203,6 +203,14 @@ if [ -z "$owners" ]; then
     done
 fi
 say pythons "$pythons"
+# The servers that are installed, and the programs that the cluster has used. The system's repositories may no longer offer them.
+servers='' programs=''
+for path in /usr/lib/postgresql/[1-9][0-9]/bin/postgres /usr/pgsql-[1-9][0-9]/bin/postgres; do
+    [ ! -e "$path" ] || servers="$servers $path"
+done
+say servers "$servers"
+{ read -r _ programs </var/lib/quorate/probing; } 2>/dev/null
+say programs "$programs"
 section firewall firewall
 [ ! -e /var/lib/quorate/replay-hold ] || say replay-hold yes
 # Its own tool, or the kernel's word where that is not installed.
