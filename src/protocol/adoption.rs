@@ -117,7 +117,7 @@ pub struct StoreKeys {
     pub sync: Value,
     /// For each member, whether its HA loop is in maintenance mode.
     pub members: BTreeMap<String, bool>,
-    /// The members whose Patroni can query its PostgreSQL.
+    /// The members whose Patroni can query its PostgreSQL, or sees it start.
     pub running: Vec<String>,
 }
 

@@ -47,7 +47,7 @@ def keep_old(plan: HostAdoption) -> None:
         "settings": {"new": plan["settings"]},
         "old_etcd_directory": next(map(units.etcd_directory, services["etcd"]["old_units"]), None),
         "old_slots": [],
-        "reading_sides": ["new"],
+        "reading_sides": [],
     }
     server = Server(plan["server"]) if plan["server"] else None
     if plan["server"]:
@@ -84,9 +84,8 @@ def keep_new(manifest: Manifest) -> None:
         state.remove(staged(path))
     manifest["directories"]["new"] = state.attributes(plan["directories"])
     if "old" in manifest["patroni"]:
-        keys = store.request(manifest, "old", describes=True)
-        manifest["settings"]["old"] = keys["config"]
-        manifest["reading_sides"] = ["new", "old"] if keys["reads_settings"] else ["new"]
+        manifest["settings"]["old"] = store.request(manifest, "old")["config"]
+        manifest["reading_sides"] = [side for side in manifest["patroni"] if store.keeps_standbys(manifest, side)]
     if plan["server"]:
         server = Server(plan["server"])
         # A server that restarts before `--finish` must stay reachable for the old Patroni. The final `apply` removes the address.

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
         settings: dict[Side, Any]
         old_etcd_directory: str | None
         old_slots: list[str]
-        # The sides whose Patroni takes over the settings of a running server at its start. Releases before 3.1 do not.
+        # The sides whose Patroni keeps the synchronous standby of a running primary at its start.
         reading_sides: list[Side]
 
 

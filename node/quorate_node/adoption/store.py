@@ -5,10 +5,10 @@ The old DCS can be of any kind that Patroni supports, so a child process uses th
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import pwd
+import re
 import shutil
 import tempfile
 
@@ -34,9 +34,10 @@ os.environ.update(request["environment"])
 from patroni.config import Config
 from patroni.dcs import get_dcs
 configuration = Config(request["path"], validator=None).copy()
-if request.get("describes"):
-    from patroni.postgresql.config import ConfigHandler
-    request["reads_settings"] = hasattr(ConfigHandler, "load_current_server_parameters")
+if request.get("only_version"):
+    from patroni.version import __version__
+    json.dump({"version": __version__}, sys.stdout)
+    sys.exit()
 dcs = get_dcs(dict(configuration, patronictl=True))
 cluster = dcs.get_cluster()
 if "config" in request:
@@ -55,12 +56,11 @@ sync = cluster.sync and cluster.sync.leader and {
     key: getattr(cluster.sync, key) for key in ("leader", "sync_standby", "quorum") if getattr(cluster.sync, key, None)
 }
 json.dump({
-    "reads_settings": request.get("reads_settings"),
     "config": cluster.config.data if cluster.config else {},
     "leader": cluster.leader and cluster.leader.name or None,
     "sync": sync or None,
     "members": {member.name: bool(member.data.get("pause")) for member in cluster.members},
-    "running": [member.name for member in cluster.members if member.data.get("state") == "running"],
+    "running": [member.name for member in cluster.members if member.data.get("state") in ("running", "starting")],
 }, sys.stdout)
 sys.stdout.flush()
 os._exit(0)
@@ -90,11 +90,25 @@ def request(manifest: Manifest, side: Side, **changes: object) -> dict[str, Any]
     return keys
 
 
+def keeps_standbys(manifest: Manifest, side: Side) -> bool:
+    """Returns whether a side's Patroni keeps the `synchronous_standby_names` of a running primary when it starts."""
+    version = tuple(map(int, re.findall(r"\d+", request(manifest, side, only_version=True)["version"])))
+    return (3, 1, 2) <= version < (3, 3) or (3, 3, 7) <= version < (4,) or version >= (4, 0, 6)
+
+
 def accepts_new_side(manifest: Manifest) -> bool:
-    """Returns whether the etcd that runs now would serve quorate's Patroni."""
-    program = manifest["patroni"]["new"]
+    """Returns whether the etcd that runs now would serve quorate's Patroni. Only a definite refusal counts as no."""
+    program, is_refused = manifest["patroni"]["new"], False
     for address in configuration.read("etcd3", "hosts", path=state.kept("new", program["configuration"]), python=program["python"]):
-        with contextlib.suppress(OSError):
-            if rest.request_once("POST", f"http://{address}/v3/kv/range", '{"key": "AA=="}', 10, {})["status"] == 200:
-                return True
+        urls = [f"http://{address}/{prefix}/kv/range" for prefix in ("v3", "v3beta", "v3alpha")]
+        try:
+            statuses = [rest.request_once("POST", url, '{"key": "AA=="}', 10, {})["status"] for url in urls]
+        except OSError as error:
+            is_refused |= isinstance(error, (ConnectionRefusedError, rest.WrongProtocolError))
+            continue
+        if 200 in statuses:
+            return True
+        is_refused |= max(statuses) < 500
+    if not is_refused:
+        raise OSError("no etcd member has answered")
     return False

@@ -1,6 +1,7 @@
 //! Replaces etcd and Patroni while automatic failover is off.
 
 use super::hosts::{Statuses, runs, switch, wait};
+use super::pause::CORE;
 use super::{Adoption, Goal};
 use crate::apply::{ApplyError, call, service};
 use crate::cluster::ComponentName;
@@ -55,7 +56,9 @@ impl Stage<Adoption> for Seed {
     const TITLE: Option<Phrase> = Some(phrase!("writing the cluster's keys into the DCS"));
 
     async fn is_complete(&self, adoption: &Adoption, _: &Session<'_>) -> Result<bool, ApplyError> {
-        Ok(!adoption.is_paused || !adoption.hosts.has(adoption.goal.side(), AdoptedService::Patroni))
+        let (hosts, to) = (&adoption.hosts, adoption.goal.side());
+        // Once the Patronis use this DCS, its key `sync` is newer than the record's.
+        Ok(!adoption.is_paused || !hosts.has(to, AdoptedService::Patroni) || hosts.are_on(to, &CORE))
     }
 
     async fn run(&self, adoption: &mut Adoption, session: &Session<'_>) -> Result<(), ApplyError> {

@@ -10,7 +10,7 @@ use crate::message::msg;
 use crate::protocol::{AdoptedService, AdoptionStatus, AdoptionStep, Sessions, Side, StoreChange};
 use crate::workflow::{Session, Stage, task};
 
-const CORE: [AdoptedService; 2] = [AdoptedService::Etcd, AdoptedService::Patroni];
+pub(super) const CORE: [AdoptedService; 2] = [AdoptedService::Etcd, AdoptedService::Patroni];
 
 fn has_running_server(status: &AdoptionStatus) -> bool {
     status.server.is_some_and(|server| server.is_running)
@@ -78,7 +78,7 @@ async fn resume(adoption: &mut Adoption, session: &Session<'_>, side: Side) -> R
     unpin_when_resumed(session).await
 }
 
-/// A Patroni before 3.1 clears `synchronous_standby_names` when it reads the end of the pause. So this comes afterwards.
+/// Some releases of Patroni clear `synchronous_standby_names` when they read the end of the pause. So this comes afterwards.
 async fn unpin_when_resumed(session: &Session<'_>) -> Result<(), ApplyError> {
     wait(session, msg!("all members to apply the new PostgreSQL parameters"), async || {
         let is_late = |status: &AdoptionStatus| status.is_patroni_running && !status.is_patroni_unpaused;
@@ -135,6 +135,7 @@ impl Stage<Adoption> for Pause {
             let Some(primary) = adoption.hosts.primary(session)? else {
                 // An earlier run has completed the pause, or there is no replica, so none has been promoted.
                 if earlier.is_some() || !adoption.hosts.has(Side::Old, AdoptedService::Patroni) {
+                    adoption.takeover.sync = adoption.hosts.store(session, side, StoreChange::Read).await?.sync;
                     continue;
                 }
                 // A failover may be in progress, and only Patroni can complete it.
