@@ -93,7 +93,9 @@ pub enum StoreChange {
     Read,
     /// Enables maintenance mode.
     Pause,
-    /// Writes the side's configuration with `pause`, and the keys `initialize` and `sync`.
+    /// Writes the side's configuration with `pause`, in the form that the other side's Patroni can also use.
+    Share,
+    /// Writes that configuration, and the keys `initialize` and `sync`.
     Seed {
         /// The value of `sync`.
         sync: Value,

@@ -22,6 +22,7 @@ UNITS = "/etc/systemd/system"
 
 LISTEN = re.compile(rb"^postgresql:\n(?: .*\n)*?  listen: ['\"]?(?=[0-9])", re.M)
 
+FIXED = "SELECT name FROM pg_settings WHERE context = 'postmaster'"
 SLOTS = "SELECT slot_name FROM pg_replication_slots"
 
 
@@ -47,6 +48,7 @@ def keep_old(plan: HostAdoption) -> None:
         "settings": {"new": plan["settings"]},
         "old_etcd_directory": next(map(units.etcd_directory, services["etcd"]["old_units"]), None),
         "old_slots": [],
+        "fixed_parameters": [],
         "reading_sides": [],
     }
     server = Server(plan["server"]) if plan["server"] else None
@@ -68,7 +70,8 @@ def keep_old(plan: HostAdoption) -> None:
             if not os.path.lexists(link):
                 state.put(link, target)
     if server:
-        manifest["old_slots"] = server.connect().execute(SLOTS).split()
+        connection = server.connect()
+        manifest["old_slots"], manifest["fixed_parameters"] = connection.execute(SLOTS).split(), connection.execute(FIXED).split()
         state.save(manifest)
 
 

@@ -34,6 +34,8 @@ if TYPE_CHECKING:
         settings: dict[Side, Any]
         old_etcd_directory: str | None
         old_slots: list[str]
+        # The parameters that PostgreSQL reads only at its start.
+        fixed_parameters: list[str]
         # The sides whose Patroni keeps the synchronous standby of a running primary at its start.
         reading_sides: list[Side]
 
@@ -58,6 +60,20 @@ def load() -> Manifest | None:
 
 def save(manifest: Manifest) -> None:
     write_durably(f"{ROOT}/manifest.json", json.dumps(manifest))
+
+
+def paused_settings(manifest: Manifest, side: Side) -> dict[str, Any]:
+    """Returns a side's dynamic configuration during the pause.
+
+    A Patroni reads the other side's DCS if both are an etcd with the v3 API on one port. It must not lose a parameter there, such as
+    `ssl_cert_file`, that the other side has in its local file.
+    """
+    settings, parameters = manifest["settings"][side], {}
+    for one in manifest["settings"].values():
+        shared = (one.get("postgresql") or {}).get("parameters") or {}
+        parameters.update({name: value for name, value in shared.items() if name.lower() not in manifest["fixed_parameters"]})
+    postgresql = settings.get("postgresql") or {}
+    return {**settings, "pause": True, "postgresql": {**postgresql, "parameters": {**parameters, **(postgresql.get("parameters") or {})}}}
 
 
 def side(service: AdoptedService) -> Side | None:

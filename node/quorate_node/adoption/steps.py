@@ -47,13 +47,15 @@ def use_store(manifest: Manifest, server: Server, step: AdoptionStepStore) -> St
     changes: dict[str, object] = {}
     if change["kind"] == "pause":
         changes = {"pause": True}
+    elif change["kind"] == "share":
+        changes = {"config": state.paused_settings(manifest, side)}
     elif change["kind"] == "resume":
         changes = {"config": manifest["settings"][side]}
     elif change["kind"] == "seed":
-        changes = {"config": {**manifest["settings"][side], "pause": True}, "initialize": server.system_identifier()}
+        changes = {"config": state.paused_settings(manifest, side), "initialize": server.system_identifier()}
         if side == "old" and change["has_absent_hosts"] and store.accepts_new_side(manifest):
             # A host that returns with quorate's Patroni would find no keys in the old etcd, and promote its server.
-            store.request(manifest, "new", config={**manifest["settings"]["new"], "pause": True}, initialize=changes["initialize"])
+            store.request(manifest, "new", config=state.paused_settings(manifest, "new"), initialize=changes["initialize"])
         changes.update(sync=change["sync"], primary=change["primary"])
     keys = store.request(manifest, side, **changes)
     is_paused = bool(keys["config"].get("pause"))

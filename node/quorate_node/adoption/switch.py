@@ -144,7 +144,7 @@ class Switch:
                 self.server.clear_pending_restarts()
         # A Patroni that starts with the settings of the DCS is paused, and leaves a replica's recovery settings alone.
         if to in self.manifest["patroni"]:
-            self.server.write(f"{self.server.data}/patroni.dynamic.json", json.dumps({**self.manifest["settings"][to], "pause": True}))
+            self.server.write(f"{self.server.data}/patroni.dynamic.json", json.dumps(state.paused_settings(self.manifest, to)))
         self.server.send(signal.SIGHUP)
 
     def exchange_etcd_data(self, to: Side) -> None:

@@ -150,7 +150,7 @@ impl Stage<Adoption> for Pause {
                 let title = msg!("keeping the synchronous standby in place");
                 task::perform(session.events, [primary], title, &AdoptionStep::PinStandbys).await?;
             }
-            adoption.takeover.sync = adoption.hosts.store(session, side, StoreChange::Read).await?.sync;
+            adoption.takeover.sync = adoption.hosts.store(session, side, StoreChange::Share).await?.sync;
         }
         let primary = adoption.hosts.primary(session)?.map(|primary| primary.name.to_string());
         adoption.takeover.primary = primary.or(adoption.takeover.primary.take());

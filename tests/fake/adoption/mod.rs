@@ -300,7 +300,7 @@ impl Adoption {
         };
         match change {
             StoreChange::Read => {}
-            StoreChange::Pause => *store.pause.as_mut()? = true,
+            StoreChange::Pause | StoreChange::Share => *store.pause.as_mut()? = true,
             StoreChange::Resume => store.pause = Some(false),
             StoreChange::Seed { sync, primary, .. } => {
                 (store.pause, store.sync) = (Some(true), sync.clone());
