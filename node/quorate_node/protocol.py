@@ -91,6 +91,10 @@ class StoreChangePause(TypedDict):
     kind: Literal["pause"]
 
 
+class StoreChangeShare(TypedDict):
+    kind: Literal["share"]
+
+
 class StoreChangeSeed(TypedDict):
     kind: Literal["seed"]
     sync: Any
@@ -105,6 +109,7 @@ class StoreChangeResume(TypedDict):
 StoreChange = Union[
     StoreChangeRead,
     StoreChangePause,
+    StoreChangeShare,
     StoreChangeSeed,
     StoreChangeResume,
 ]

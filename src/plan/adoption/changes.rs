@@ -81,11 +81,11 @@ fn logins(review: &mut Review<'_>, server: &OldPostgresql) {
 fn parameters(review: &mut Review<'_>, host: &ExistingHost, server: &OldPostgresql) {
     let cluster = review.cluster;
     let defaults = postgresql::default_parameters(server.major).into_iter().filter(|one| !cluster.gives(&one.name));
-    let changed = defaults.filter(|one| plain(&one.value) != server.setting(&one.name)).map(|one| one.name);
-    let fixed = ["listen_addresses", "unix_socket_directories"].map(str::to_owned);
-    if let Some(names) = listed(fixed.into_iter().chain(changed)) {
+    let changed = defaults.filter(|one| plain(&one.value) != server.setting(&one.name));
+    let changed = changed.map(|one| format!("{}: {} → {}", one.name, server.setting(&one.name), plain(&one.value)));
+    if let Some(names) = listed(changed) {
         let hint = msg!(
-            "`quorate adopt --finish` shows the values before it applies them. To keep one, set it in `postgresql.parameters`."
+            "They take effect during the adoption, or at the next restart if they need one. To keep a value, set it in `postgresql.parameters`."
         );
         review.note(CLUSTER, msg!("quorate sets its own values for these parameters: {names}"), hint);
     }

@@ -193,7 +193,7 @@ fn local_clients(review: &mut Review<'_>, host: &ExistingHost, server: &OldPostg
     let (old, file) = (review.existing.rules(server), &server.hba_file);
     let hint = || msg!("Their clients are rejected from then on. Point them to the socket or to HAProxy first.");
     if let Some(rules) = listed(old.unreachable.iter().map(|rule| without_options(rule))) {
-        review.lose(HBA, &host.name, msg!("`quorate adopt` removes these rules of {file}, because quorate's PostgreSQL listens only on the node's address: {rules}"), hint());
+        review.lose(HBA, &host.name, msg!("the adoption removes these rules of {file}, because quorate's PostgreSQL listens only on the node's address: {rules}"), hint());
     }
     for program in host.poolers().filter(|_| server.listens_on_loopback()) {
         review.lose(HBA, &host.name, msg!("{program} may connect to PostgreSQL through the loopback address, which stops working during the adoption"), hint());

@@ -122,7 +122,7 @@ fn port(review: &mut Review<'_>, host: &ExistingHost, old: &OldRoute) {
             "HAProxy's port {port} will open up to {limit} connections to a server instead of {before}, and queue further clients"
         );
         let hint = msg!(
-            "quorate divides a server's connections among the ports. To change the limit, set `max_connections` in `postgresql.parameters`, or `haproxy.server_max_connections`."
+            "quorate divides a server's connections among the ports, so each limit grows with `max_connections` in `postgresql.parameters`. That takes a restart."
         );
         review.note(CLUSTER, text, hint);
     }

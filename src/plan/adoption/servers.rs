@@ -135,7 +135,8 @@ fn running(review: &mut Review<'_>, node: &Node, host: &ExistingHost, server: &O
         );
     }
     if let Some(names) = listed(&server.pending_restart) {
-        let hint = msg!("Restart PostgreSQL first, or undo the change.");
+        let hint =
+            msg!("Restart PostgreSQL first, under Patroni with `patronictl restart`, or set the running values again.");
         review.refuse(HEALTH, name, msg!("these parameters wait for a restart: {names}"), hint);
     }
     if let Some(files) = listed(&server.invalid_files) {

@@ -1,5 +1,6 @@
 //! The last stages of the three commands.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::rc::Rc;
 
@@ -11,7 +12,7 @@ use crate::apply::install::forecast;
 use crate::apply::step::step;
 use crate::health::{ADOPTION_FINISHES, AWAITS_FINISH, Finding};
 use crate::host::Command;
-use crate::message::msg;
+use crate::message::{Message, msg};
 use crate::observe::Extent;
 use crate::protocol::{AdoptionStep, Sessions};
 use crate::workflow::{Session, Stage, StageKind, task};
@@ -76,6 +77,18 @@ async fn direct_clients(adoption: &Adoption, session: &Session<'_>) -> Result<Op
     Ok((!clients.is_empty()).then(|| Finding::down(DIRECT_CLIENTS, &primary.name, text).remedy(hint)))
 }
 
+/// Returns the refusal if the final `apply` would set the password of an application's role.
+fn new_passwords(roles: &BTreeSet<String>) -> Option<Finding> {
+    let text = msg!(
+        "the secrets file has another password for these roles, which `--finish` would set: {roles}",
+        roles = Message::list(roles.iter().map(Message::verbatim))
+    );
+    let hint = msg!(
+        "Write the present password into the secrets file, or `unknown password` to leave it unchanged. To set the new one, add `--ignore change.roles`."
+    );
+    (!roles.is_empty()).then(|| Finding::down("change.roles", "cluster", text).remedy(hint))
+}
+
 /// Checks that the final `apply` will be accepted, while the way back is still open.
 pub(super) struct CheckFinish;
 
@@ -105,6 +118,7 @@ impl Stage<Adoption> for CheckFinish {
         let mut refusals = observation.preflight(context);
         refusals.retain(|finding| finding.level == crate::health::Level::Down);
         refusals.extend(direct_clients(adoption, session).await?);
+        refusals.extend(new_passwords(&observation.plan.new_passwords));
         task::permit(session, refusals)?;
         adoption.reports.push(Report::Plan(Rc::new(observation)));
         adoption.reports.push(Report::Effect(msg!("After this, `quorate adopt --undo` is no longer possible.")));

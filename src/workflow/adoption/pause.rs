@@ -91,7 +91,7 @@ async fn unpin_when_resumed(session: &Session<'_>) -> Result<(), ApplyError> {
 /// A host that was skipped can still have the pin, so the last stages repeat this.
 pub(super) async fn unpin(session: &Session<'_>) -> Result<(), ApplyError> {
     let servers = Statuses::read(session).await?.select(session, |status| status.server.is_some());
-    let title = msg!("returning the choice of the synchronous standby to Patroni");
+    let title = msg!("removing temporary settings from PostgreSQL");
     task::perform(session.events, servers, title, &AdoptionStep::UnpinStandbys).await
 }
 

@@ -62,7 +62,9 @@ impl Stage<Adoption> for Review {
                 let reason = Message::clauses(action.why.iter().map(ToMessage::to_message));
                 Some(msg!("{node}: {reason}", node = action.node()?))
             });
-            adoption.reports.push(Report::Findings(findings));
+            // The losses that remain here have been accepted.
+            let accepted = findings.into_iter().map(|one| Finding { level: one.level.min(Level::Degraded), ..one });
+            adoption.reports.push(Report::Findings(accepted.collect()));
             adoption.reports.extend(preparations.chain(effects(adoption.goal)).map(Report::Effect));
         }
         adoption.reviewed = Some((existing, Rc::new(observation)));
