@@ -153,7 +153,10 @@ fn a_single_server() {
     adoption.read_slot();
     let former = adoption.stage.leader();
     until("the replicas to protect the slot", || {
-        (adoption.stage.run(&["switchover", "--yes"]).code != 5).then_some(())
+        // A slot releases its old WAL only in later reads.
+        sql(&adoption.stage, &format!("SELECT count(*) FROM pg_logical_slot_get_changes('{UNREAD}', NULL, NULL)"));
+        let switchover = adoption.stage.run(&["switchover", "--yes"]);
+        (!switchover.err.contains("change.slot_sync")).then(|| switchover.exits_with_any(&[0, 11]))
     });
     assert_ne!(adoption.stage.leader(), former);
     let settings = "SELECT current_setting('work_mem'), current_setting('max_connections'), current_setting('ssl')";
