@@ -185,7 +185,7 @@ fn a_major_upgrade_afterwards() {
     upgrade::require_version(&mut adoption.stage, 17);
     // The new version begins at timeline 1.
     let pause = adoption.stage.safety().pause();
-    adoption.run(upgrade::UPGRADE);
+    adoption.run(&[upgrade::UPGRADE, &["--ignore", "upgrade.backup"]].concat());
     drop(pause);
     adoption.run(upgrade::FINISH);
     assert_eq!(adoption.stage.everywhere("SELECT current_setting('server_version_num')::int / 10000"), ["17"; 3]);
