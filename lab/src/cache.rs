@@ -14,8 +14,8 @@ use quorate::message::{Message, msg};
 use super::error::{FileOperation, file};
 use super::like::Like;
 use super::lock::Lock;
-use super::spec::{Suite, all_labs};
-use super::{Error, files, repository, seal, ubuntu, wait};
+use super::spec::{Lab, Suite, all_labs};
+use super::{Error, files, pgdg, repository, seal, ubuntu, wait};
 
 /// Where images and repositories are kept.
 const CACHE: &str = "/var/cache/quorate/lab";
@@ -71,7 +71,7 @@ pub(super) fn purge() -> Result<bool, Error> {
     let mut removed = false;
     let mut kinds: Vec<String> = Suite::ALL.iter().map(|suite| suite.as_str().to_owned()).collect();
     kinds.extend(Like::ALL.iter().flat_map(|like| [like.as_str().to_owned(), repository::kind(*like)]));
-    kinds.push(ubuntu::TOOLS.to_owned());
+    kinds.extend([ubuntu::TOOLS, pgdg::REPOSITORY, pgdg::PACKAGES].map(str::to_owned));
     for kind in kinds {
         let folder = Path::new(CACHE).join(kind);
         if folder.is_dir() {
@@ -105,7 +105,11 @@ fn build_lock(folder: &Path, event: &dyn Fn(Message)) -> Result<Lock, Error> {
 
 /// What labs stand on.
 fn in_use() -> Vec<PathBuf> {
-    all_labs().into_iter().flat_map(|lab| [Some(lab.image), lab.repository]).flatten().collect()
+    let of_lab = |lab: Lab| {
+        let of_nodes = lab.nodes.into_iter().filter_map(|node| Some(node.release?.image));
+        of_nodes.chain([lab.image]).chain(lab.repository)
+    };
+    all_labs().into_iter().flat_map(of_lab).collect()
 }
 
 /// Removes what is in a kind's folder, finished or not, and no lab stands on. The caller holds the lock.

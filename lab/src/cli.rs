@@ -24,6 +24,9 @@ pub(crate) enum LabCommand {
         /// Put the host into the second subnet, 192.168.14.0/24
         #[arg(long)]
         second_subnet: bool,
+        /// Debian release of the host [default: the lab's]
+        #[arg(long, value_enum)]
+        suite: Option<Suite>,
         /// Skip fsync on new hosts; their data can be lost if this machine crashes
         #[arg(long)]
         volatile: bool,
@@ -123,6 +126,9 @@ pub(crate) struct Up {
     /// Simulate another system on Debian hosts
     #[arg(long, value_enum, conflicts_with = "suite")]
     like: Option<LikeArgument>,
+    /// Serve a simulated PGDG repository to Debian 12 and 13 hosts, and use it in the inventory
+    #[arg(long, conflicts_with = "like")]
+    pgdg: bool,
     /// Number of hosts [default: 3]
     #[arg(long, value_name = "N")]
     nodes: Option<usize>,
@@ -173,14 +179,17 @@ pub(crate) fn run(command: LabCommand, json: bool, style: Style) -> Result<()> {
     let progress = |event: Message| drop(writeln!(io::stderr(), "{}", style.translate(event)));
     let mut added = None;
     let (command, name) = match command {
-        LabCommand::Up(Up { lab, suite, like, nodes, second_subnet, ipv6, archive, only, volatile }) => {
+        LabCommand::Up(Up { lab, suite, like, pgdg, nodes, second_subnet, ipv6, archive, only, volatile }) => {
             let (name, like) = (lab.name.clone(), like.map(Like::from));
-            lab::up(&UpRequest { name, suite, like, nodes, second_subnet, ipv6, archive, only, volatile }, &progress)?;
+            lab::up(
+                &UpRequest { name, suite, like, pgdg, nodes, second_subnet, ipv6, archive, only, volatile },
+                &progress,
+            )?;
             ("lab up", lab.name)
         }
-        LabCommand::Add { lab, second_subnet, volatile } => {
+        LabCommand::Add { lab, second_subnet, suite, volatile } => {
             let subnet = if second_subnet { Subnet::Second } else { Subnet::First };
-            added = Some(lab::add(&lab.name, subnet, volatile, &progress)?);
+            added = Some(lab::add(&lab.name, subnet, suite, volatile, &progress)?);
             ("lab add", lab.name)
         }
         LabCommand::Stop { lab } => lab::stop(&lab.name, &progress).map(|()| ("lab stop", lab.name))?,

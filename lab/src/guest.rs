@@ -9,8 +9,8 @@ use rustix::mount::{MountFlags, mount};
 
 use super::error::{FileOperation, file};
 use super::like::Like;
-use super::spec::{Lab, LabNode};
-use super::{Error, files, ipv6, repository, ssh, ubuntu};
+use super::spec::{Lab, LabNode, Release};
+use super::{Error, files, ipv6, pgdg, repository, ssh, ubuntu};
 
 /// User and group of `ops` in the image.
 const OPS: u32 = 1000;
@@ -59,8 +59,9 @@ pub(super) fn ensure(lab: &Lab, node: &LabNode, volatile: bool) -> Result<(), Er
 /// What lies under a host's own layer, the uppermost first.
 fn lowers(lab: &Lab, node: &LabNode) -> Result<Vec<PathBuf>, Error> {
     let Some(base) = &lab.base else {
-        let layer = lab.repository.as_deref().map(repository::layer);
-        return Ok(layer.into_iter().chain([lab.image.clone()]).collect());
+        let Release { suite, image } = lab.release_of(node);
+        let layer = |served| if lab.has_pgdg() { pgdg::layer(served, suite) } else { repository::layer(served) };
+        return Ok(lab.repository.as_deref().map(layer).into_iter().chain([image]).collect());
     };
     let base = Lab::load(base)?;
     // A host that was added to the copy has no layer in the original lab.

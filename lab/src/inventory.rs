@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::like::{Like, Rhel};
 use super::spec::{Lab, LabName, Suite};
-use super::{ssh, ubuntu};
+use super::{pgdg, ssh, ubuntu};
 
 /// The inventory's file.
 pub(super) fn path(name: &LabName) -> PathBuf {
@@ -31,12 +31,13 @@ pub(super) fn render(lab: &Lab) -> String {
         (Some(Like::Rhel(Rhel::Rhel9)), _) => Some(15),
         (Some(Like::Rhel(Rhel::Rhel8)), _) | (None, Suite::Bullseye) => Some(13),
         (Some(Like::Ubuntu(_)), _) => Some(ubuntu::POSTGRESQL),
+        (None, suite) if lab.has_pgdg() => pgdg::postgresql(suite).ok(),
         _ => None,
     };
     if let Some(version) = version {
         let _ = writeln!(text, "\npostgresql:\n  version: {version}");
     }
-    if let Some(Like::Ubuntu(_)) = lab.like {
+    if lab.has_pgdg() || matches!(lab.like, Some(Like::Ubuntu(_))) {
         text.push_str("  packages: pgdg\n");
     }
     let _ = write!(
@@ -93,6 +94,9 @@ mod tests {
         let ubuntu = Lab { like: Some(Like::Ubuntu(crate::Ubuntu::Ubuntu24)), ..lab.clone() };
         let read: serde_json::Value = serde_yaml::from_str(&render(&ubuntu)).unwrap();
         assert_eq!(read["postgresql"], serde_json::json!({"version": 17, "packages": "pgdg"}));
+        let served = Lab { like: None, repository: Some(PathBuf::new()), ..lab.clone() };
+        let read: serde_json::Value = serde_yaml::from_str(&render(&served)).unwrap();
+        assert_eq!(read["postgresql"], serde_json::json!({"version": 15, "packages": "pgdg"}));
         let read: serde_json::Value = serde_yaml::from_str(&render(&Lab { like: None, ..lab })).unwrap();
         assert!(read.get("postgresql").is_none());
     }

@@ -10,7 +10,7 @@ use quorate::message::{Message, msg, phrase};
 use super::archive::Archive;
 use super::error::{FileOperation, file};
 use super::like::{Like, Ubuntu};
-use super::{Error, cache, el, files, program, ubuntu, wait};
+use super::{Error, cache, el, files, pgdg, program, ubuntu, wait};
 
 /// The kind of thing it is in the cache.
 pub(super) fn kind(like: Like) -> String {
@@ -37,9 +37,9 @@ pub(super) fn ensure(
 ) -> Result<PathBuf, Error> {
     let image_name = image.to_string_lossy();
     let mut parts = vec![like.as_str(), &*image_name, el::SERVER.1];
-    let scripts: &[_] = match like {
-        Like::Rhel(_) => &el::REPOSITORY_FILES,
-        Like::Ubuntu(_) => &ubuntu::FILES,
+    let scripts = match like {
+        Like::Rhel(_) => el::REPOSITORY_FILES.to_vec(),
+        Like::Ubuntu(_) => [&ubuntu::FILES[..], &pgdg::FILES].concat(),
     };
     parts.extend(scripts.iter().map(|(_, text)| *text));
     if like == Like::Ubuntu(Ubuntu::Ubuntu26) {
@@ -56,7 +56,7 @@ pub(super) fn ensure(
         };
         let start = Instant::now();
         event(msg!("building the {like} package repository (only once; takes about a minute)", like = like.as_str()));
-        build(scripts, &arguments, image, building)?;
+        build(&scripts, &arguments, image, building)?;
         event(msg!(
             "{like} package repository built in {seconds} s",
             like = like.as_str(),
@@ -67,7 +67,12 @@ pub(super) fn ensure(
 }
 
 /// Builds it inside the image, in a layer that is thrown away. `more` are the last arguments of `builder.sh`, one of the `scripts`.
-fn build(scripts: &[(&'static str, &'static str)], more: &[String], image: &Path, folder: &Path) -> Result<(), Error> {
+pub(super) fn build(
+    scripts: &[(&'static str, &'static str)],
+    more: &[String],
+    image: &Path,
+    folder: &Path,
+) -> Result<(), Error> {
     let scripts = el::unpack(scripts)?;
     files::make_folder(folder, 0o700)?;
     files::write(&folder.join(el::SERVER.0), 0o644, el::SERVER.1)?;

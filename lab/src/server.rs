@@ -1,4 +1,4 @@
-//! The server of a lab's package archives, inside the lab's network namespace, for hosts that don't look like Debian.
+//! The server of a lab's package archives, inside the lab's network namespace.
 //!
 //! A supervisor in the background starts it and starts it again; both are among the lab's processes, which `down` ends.
 

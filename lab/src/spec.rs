@@ -149,6 +149,18 @@ pub struct LabNode {
     pub name: String,
     /// Its IPv4 address on the lab's bridge.
     pub address: Ipv4Addr,
+    /// The release that it was created with, if that is not the lab's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<Release>,
+}
+
+/// A Debian release and its base image.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Release {
+    /// The release.
+    pub suite: Suite,
+    /// The image.
+    pub image: PathBuf,
 }
 
 impl LabNode {
@@ -158,7 +170,7 @@ impl LabNode {
         let byte = count.checked_sub(1).and_then(|index| bytes.nth(index)).ok_or_else(|| {
             Error(msg!("a lab must have 1 to {limit} nodes, not {nodes}", limit = MAX_NODES, nodes = count))
         })?;
-        Ok(Self { name: format!("db{count:02}"), address: subnet.address(byte) })
+        Ok(Self { name: format!("db{count:02}"), address: subnet.address(byte), release: None })
     }
 
     /// Returns the subnet that contains the node's address.
@@ -193,7 +205,7 @@ pub struct Lab {
     pub uplink: Ipv4Addr,
     /// The base image under the hosts.
     pub image: PathBuf,
-    /// The package repository that is served to them, if they don't look like Debian.
+    /// The package repository that is served to them: that of the system that they look like, or else PGDG's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repository: Option<PathBuf>,
     /// The lab that this one is a copy of: its hosts' layers lie under this one's.
@@ -264,6 +276,16 @@ impl Lab {
     /// What its hosts are, as said on the command line.
     pub(super) fn kind(&self) -> &'static str {
         self.like.map_or_else(|| self.suite.as_str(), Like::as_str)
+    }
+
+    /// Returns whether the hosts are plain Debian with the lab's PGDG repository.
+    pub(super) fn has_pgdg(&self) -> bool {
+        self.like.is_none() && self.repository.is_some()
+    }
+
+    /// Returns the release that a host was created with.
+    pub(super) fn release_of(&self, node: &LabNode) -> Release {
+        node.release.clone().unwrap_or_else(|| Release { suite: self.suite, image: self.image.clone() })
     }
 
     /// The node of that name.

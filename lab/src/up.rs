@@ -14,10 +14,12 @@ use super::like::Like;
 use super::lock::Lock;
 use super::process::Process;
 use super::ps::{self, HostState};
-use super::spec::{Lab, LabName, LabNode, Subnet, Suite, labs_folder};
+use super::spec::{Lab, LabName, LabNode, Release, Subnet, Suite, labs_folder};
 
 use super::supervise::{self, Traces};
-use super::{Error, cgroup, files, guest, image, inventory, machine, network, program, repository, server, ssh, wait};
+use super::{
+    Error, cgroup, files, guest, image, inventory, machine, network, pgdg, program, repository, server, ssh, wait,
+};
 
 /// How long a host may take from its start to a finished boot.
 const BOOT_LIMIT: Duration = Duration::from_secs(120);
@@ -32,6 +34,8 @@ pub struct UpRequest {
     pub suite: Option<Suite>,
     /// What the hosts look like in place of a Debian release; excludes `suite`.
     pub like: Option<Like>,
+    /// Whether a new lab of Debian hosts serves a PGDG repository; excludes `like`.
+    pub pgdg: bool,
     /// How many nodes.
     pub nodes: Option<usize>,
     /// The names of the hosts in the second subnet.
@@ -56,7 +60,7 @@ pub fn up(request: &UpRequest, event: &(dyn Fn(Message) + Sync)) -> Result<Lab, 
     let known = Lab::find(&request.name)?;
     refuse_copied(&request.name)?;
     let like = request.like.or(known.as_ref().and_then(|lab| lab.like));
-    machine::need_programs(like.is_some(), event)?;
+    machine::need_programs(like.is_some() || request.pgdg, event)?;
     let lab = record(request, known, event)?;
     ssh::ensure(&lab)?;
     write_inventory(&lab)?;
@@ -74,9 +78,12 @@ pub fn up(request: &UpRequest, event: &(dyn Fn(Message) + Sync)) -> Result<Lab, 
 }
 
 /// Adds one host to a lab and boots it. The other hosts and the inventory are not changed. Returns its name and address.
+///
+/// `suite` is its Debian release, if that is not the lab's.
 pub fn add(
     name: &LabName,
     subnet: Subnet,
+    suite: Option<Suite>,
     volatile: bool,
     event: &(dyn Fn(Message) + Sync),
 ) -> Result<(String, IpAddr), Error> {
@@ -86,7 +93,8 @@ pub fn add(
     let _lock = Lock::take(&name.lock_file())?;
     let mut lab = Lab::load(name)?;
     refuse_copied(name)?;
-    let node = LabNode::numbered(lab.nodes.len() + 1, subnet)?;
+    let mut node = LabNode::numbered(lab.nodes.len() + 1, subnet)?;
+    node.release = suite.map(|suite| release(&lab, suite, event)).transpose()?;
     files::make_folder(&lab.node_folder(&node), 0o700)?;
     lab.nodes.push(node.clone());
     // If the command is interrupted after this point, `up` boots the host.
@@ -106,6 +114,24 @@ pub fn add(
     Ok((node.name.clone(), lab.address(&node)))
 }
 
+/// Returns a release for a further host of a lab, and builds its image if necessary.
+fn release(lab: &Lab, suite: Suite, event: &(dyn Fn(Message) + Sync)) -> Result<Release, Error> {
+    if lab.like.is_some() {
+        return Err(Error(msg!(
+            "lab `{name}` simulates {like}, so `--suite` cannot add a Debian host to it",
+            name = lab.name,
+            like = lab.kind()
+        )));
+    }
+    if lab.has_pgdg() {
+        pgdg::postgresql(suite)?;
+    }
+    // The record has no security archive, which this machine's apt sources may name separately.
+    let own = Archive::find(None).ok().filter(|archive| archive.root == lab.archive);
+    let archive = own.map_or_else(|| Archive::find(Some(&lab.archive)), Ok)?;
+    Ok(Release { suite, image: image::of_release(suite, &archive, event)? })
+}
+
 /// The lab as it is recorded, or a new one; with its image and repository.
 fn record(request: &UpRequest, known: Option<Lab>, event: &(dyn Fn(Message) + Sync)) -> Result<Lab, Error> {
     let known = known.map(|lab| same_shape(request, lab)).transpose()?;
@@ -118,6 +144,10 @@ fn record(request: &UpRequest, known: Option<Lab>, event: &(dyn Fn(Message) + Sy
     let like = request.like.or(known.as_ref().and_then(|lab| lab.like));
     let suite = request.suite.or(known.as_ref().map(|lab| lab.suite)).unwrap_or(Suite::Trixie);
     let ipv6 = known.as_ref().map_or(request.ipv6, |lab| lab.ipv6);
+    let has_pgdg = known.as_ref().map_or(request.pgdg, Lab::has_pgdg);
+    if has_pgdg {
+        pgdg::postgresql(suite)?;
+    }
     let nodes = match known {
         Some(lab) => lab.nodes,
         None => Lab::new_nodes(request.nodes.unwrap_or(3), &request.second_subnet)?,
@@ -138,7 +168,10 @@ fn record(request: &UpRequest, known: Option<Lab>, event: &(dyn Fn(Message) + Sy
         base: None,
     };
     match like {
-        None => lab.image = image::of_release(suite, &archive, event)?,
+        None => {
+            lab.image = image::of_release(suite, &archive, event)?;
+            lab.repository = has_pgdg.then(|| pgdg::ensure(&archive, event)).transpose()?;
+        }
         Some(like) => {
             lab.image = image::of_look(like, &archive, event)?;
             lab.repository = Some(repository::ensure(like, &lab.image, &archive, event)?);
@@ -170,6 +203,9 @@ fn same_shape(request: &UpRequest, lab: Lab) -> Result<Lab, Error> {
     }
     if request.ipv6 && !lab.ipv6 {
         return Err(other(Message::verbatim("IPv4"), Message::verbatim("IPv6")));
+    }
+    if request.pgdg && !lab.has_pgdg() {
+        return Err(other(Message::verbatim(lab.kind()), Message::verbatim("`--pgdg`")));
     }
     for name in &request.second_subnet {
         if lab.node(name)?.subnet() != Subnet::Second {

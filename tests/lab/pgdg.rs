@@ -50,7 +50,7 @@ fn assert_no_repository(lab: &Lab) {
 
 pub(crate) fn debian_11_gets_the_key_and_the_archive_server() {
     let lab = Lab::fresh("pgdg", &["--suite", "bullseye"]);
-    let builder = include_str!("../../lab/src/ubuntu/pgdg.sh");
+    let builder = include_str!("../../lab/src/pgdg/pgdg.sh");
     output(&lab, &format!("apt-get -q update\nset -- 110 bullseye 13\n{builder}"));
     let empty = tempfile::tempdir().unwrap();
     let repository = Path::new("/proc").join(&lab.pids()["db01"]).join("root/run/out/www");

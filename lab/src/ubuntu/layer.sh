@@ -1,5 +1,5 @@
 # Makes a Debian root simulate Ubuntu Server: layer.sh VERSION CODENAME NAME MAJOR
-# Runs inside that root. /run/out has the output of pgdg.sh and tls.sh, and /run/tools is empty or has the output of tools.sh.
+# Runs inside that root. /run/out has the output of pgdg.sh and tls.sh, and /run/in is empty or has the output of tools.sh.
 set -e
 version=$1 codename=$2 name=$3 major=$4
 # shellcheck source=/dev/null
@@ -41,21 +41,17 @@ Package: postgresql-$major postgresql-client-$major
 Pin: release o=Debian
 Pin-Priority: -1
 END
-key=/usr/share/postgresql-common/pgdg/apt.postgresql.org.asc
-divert "$key" "$key.debian"
-install -D -m 0644 /run/out/key.asc "$key"
-install -m 0644 /run/out/tls/ca.crt /usr/local/share/ca-certificates/quorate-lab.crt
-cat /run/out/tls/ca.crt >>/etc/ssl/certs/ca-certificates.crt
+sh /run/files/trust.sh
 
-[ -e /run/tools/coreutils ] || exit 0
+[ -e /run/in/coreutils ] || exit 0
 rust=/usr/lib/cargo/bin
-install -D -m 4755 /run/tools/sudo "$rust/sudo"
-install -m 0755 /run/tools/visudo "$rust/visudo"
+install -D -m 4755 /run/in/sudo "$rust/sudo"
+install -m 0755 /run/in/visudo "$rust/visudo"
 for file in /usr/bin/sudo /usr/sbin/visudo; do
     divert "$file" "$file.ws"
     ln -s "$rust/${file##*/}" "$file"
 done
-install -D -m 0755 /run/tools/coreutils "$rust/coreutils/coreutils"
+install -D -m 0755 /run/in/coreutils "$rust/coreutils/coreutils"
 # This fails if the programs need a newer C library than the image has.
 sudo --version
 provided=$("$rust/coreutils/coreutils" --list)

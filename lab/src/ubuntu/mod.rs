@@ -7,21 +7,17 @@ use quorate::message::{Message, msg, phrase};
 
 use super::like::Ubuntu;
 use super::spec::{Lab, LabNode};
-use super::{Error, cache, el, files, ipv6, machine, program, wait};
+use super::{Error, cache, el, files, ipv6, machine, pgdg, program, wait};
 
 /// The major version of PostgreSQL in the repository: that of Debian 13.
-pub(super) const POSTGRESQL: u16 = 17;
+pub(super) const POSTGRESQL: u16 = pgdg::NEW;
 
 /// The name under which uutils coreutils and sudo-rs are cached.
 pub(super) const TOOLS: &str = "ubuntu26-tools";
 
 /// The scripts that build the repository and the layer.
-pub(super) const FILES: [(&str, &str); 4] = [
-    ("builder.sh", include_str!("builder.sh")),
-    ("layer.sh", include_str!("layer.sh")),
-    ("pgdg.sh", include_str!("pgdg.sh")),
-    ("tls.sh", include_str!("tls.sh")),
-];
+pub(super) const FILES: [(&str, &str); 2] =
+    [("builder.sh", include_str!("builder.sh")), ("layer.sh", include_str!("layer.sh"))];
 
 /// The script that compiles uutils coreutils and sudo-rs.
 pub(super) const TOOLS_SCRIPT: &str = include_str!("tools.sh");

@@ -1,0 +1,29 @@
+# Builds the PGDG repository of Debian hosts: builder.sh TRIXIE WORK OUT FILES BOOKWORM PACKAGES MAJOR
+#
+# TRIXIE, BOOKWORM
+#           the images of both releases
+# WORK      an empty directory for temporary files
+# OUT       receives www, tls, names, and a layer for the hosts of each release
+# FILES     the directory with these scripts
+# PACKAGES  the output of packages.sh
+# MAJOR     the major version of PostgreSQL in Debian 13
+set -e
+trixie=$1 work=$2 out=$3 files=$4 bookworm=$5 packages=$6 major=$7
+# shellcheck source=/dev/null
+. "$files/mount.sh"
+root=$work/root
+
+mount_image "$trixie" "$work/upper" "$packages"
+chroot "$root" apt-get --quiet update
+chroot "$root" sh /run/files/pgdg.sh 12 bookworm '' /run/in/bookworm
+chroot "$root" sh /run/files/pgdg.sh 13 trixie "$major" /run/in/trixie
+chroot "$root" sh /run/files/tls.sh
+umount -R --lazy "$root"
+
+layer() {
+    mount_image "$1" "$out/$2"
+    chroot "$root" sh /run/files/trust.sh
+    umount -R --lazy "$root"
+}
+layer "$bookworm" bookworm
+layer "$trixie" trixie
