@@ -1,4 +1,5 @@
-//! A simulated PGDG repository for Debian 12 and 13. Both releases get Debian 12's PostgreSQL, and Debian 13 also gets its own.
+//! A simulated PGDG repository for Debian 12 and 13. Both releases get Debian 12's PostgreSQL and Debian 13's `PgBouncer`.
+//! Debian 13 also gets its own PostgreSQL.
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -53,7 +54,9 @@ pub(super) fn ensure(archive: &Archive, event: &(dyn Fn(Message) + Sync)) -> Res
         cache::key(&parts)
     };
     let compiler = [MOUNT, ("builder.sh", include_str!("packages.sh")), ("compile.sh", include_str!("compile.sh"))];
-    let publisher = [&FILES[..], &[("builder.sh", include_str!("repository.sh"))]].concat();
+    let publisher =
+        [&FILES[..], &[("builder.sh", include_str!("repository.sh")), ("pgbouncer.sh", include_str!("pgbouncer.sh"))]]
+            .concat();
     cache::ensure(REPOSITORY, &key(&[&compiler, &publisher, &[el::SERVER]]), event, &|building| {
         let start = Instant::now();
         let packages = cache::ensure(PACKAGES, &key(&[&compiler]), event, &|building| {

@@ -13,7 +13,19 @@ trixie=$1 work=$2 out=$3 files=$4 bookworm=$5 packages=$6 major=$7
 . "$files/mount.sh"
 root=$work/root
 
-mount_image "$trixie" "$work/upper" "$packages"
+cp -r "$packages" "$work/in"
+mount_image "$trixie" "$work/download" "$work/in"
+sed -n 's/^deb /deb-src /p' "$root/etc/apt/sources.list" >"$root/etc/apt/sources.list.d/source.list"
+chroot "$root" apt-get --quiet update
+chroot "$root" env -C /run/in/trixie apt-get --quiet -o APT::Sandbox::User=root download pgbouncer
+chroot "$root" env -C /run/in apt-get --quiet -o APT::Sandbox::User=root source --download-only pgbouncer
+umount -R --lazy "$root"
+
+mount_image "$bookworm" "$work/pgbouncer" "$work/in"
+chroot "$root" sh /run/files/pgbouncer.sh
+umount -R --lazy "$root"
+
+mount_image "$trixie" "$work/upper" "$work/in"
 chroot "$root" apt-get --quiet update
 chroot "$root" sh /run/files/pgdg.sh 12 bookworm '' /run/in/bookworm
 chroot "$root" sh /run/files/pgdg.sh 13 trixie "$major" /run/in/trixie
