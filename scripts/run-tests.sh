@@ -20,7 +20,7 @@ lab | bench | soak)
     [[ $1 != soak ]] || options+=(--no-capture)
     # The base labs are kept while these files are unchanged. They define the installation, the lab's hosts and the bases.
     sources=(templates node/quorate_node src/{artifact,cluster,component,host,inventory,platform,apply/install} lab/src
-        tests/lab/{base.rs,change/stage.rs,shards/newest.rs,shards/sites.rs,shards/upgrade.rs})
+        tests/lab/{base.rs,change/stage.rs,shards/newest.rs,shards/next_release{.rs,/new_nodes.rs},shards/sites.rs,shards/upgrade.rs})
     QUORATE_LAB_SOURCES=$(find "${sources[@]}" -type f ! -name '*.pyc' -print0 | LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum)
     export QUORATE_LAB_SOURCES
     ;;

@@ -15,7 +15,7 @@ use crate::harness::{INVENTORY_FILES, Lab, Run, binary, lock, until, wait_until_
 use crate::install;
 use crate::name::Name;
 use crate::shards::adoption::StartingPoint;
-use crate::shards::{newest, sites, upgrade};
+use crate::shards::{newest, next_release, sites, upgrade};
 
 /// The file in a base's directory that has its [`Base::key`]. It is written last.
 const COMPLETED_BY: &str = "completed-by";
@@ -56,6 +56,10 @@ pub(crate) enum Base {
     NewestPackages,
     /// A cluster with the newest released versions on three of those hosts.
     Newest,
+    /// A cluster on Debian 12 with that release's packages.
+    Bookworm,
+    /// A cluster on Debian 12 with PGDG's packages, and two hosts of Debian 13 that are not in its inventory.
+    TwoReleases,
     /// Three hosts with a cluster or a server that quorate has not installed. `StartingPoint::copy` boots it.
     Unadopted(StartingPoint),
 }
@@ -79,6 +83,8 @@ impl Base {
             Self::Packages => "packages",
             Self::NewestPackages => "testing",
             Self::Newest => "newest",
+            Self::Bookworm => "bookworm",
+            Self::TwoReleases => "releases",
             Self::Unadopted(point) => point.name(),
         }
     }
@@ -205,6 +211,8 @@ impl Base {
             }
             Self::Fifteen => upgrade::install(Self::Vacated.copy(self), |_| {}).into_lab(),
             Self::Sites => sites::install(self),
+            Self::Bookworm => next_release::install(),
+            Self::TwoReleases => next_release::install_with_new_hosts(),
             Self::Unadopted(point) => point.create(),
             Self::Older => Stage::install(Self::Vacated.copy(self), |stage| {
                 for (key, version) in [("haproxy", "2.6.12"), ("keepalived", "2.2.7"), ("patroni", "4.1.4")] {

@@ -27,6 +27,7 @@ pub(crate) enum Mode {
     Connect,
     Pool,
     Held,
+    Lookup,
 }
 
 impl Mode {
@@ -39,6 +40,7 @@ impl Mode {
             Self::Connect => "connect",
             Self::Pool => "pool",
             Self::Held => "held",
+            Self::Lookup => "lookup",
         }
     }
 }

@@ -10,6 +10,7 @@ Each attempt prints one line that starts with the machine's monotonic clock in m
     connect     waits for the first byte of the server  MS ok, or MS failed REASON
     pool        writes a row each second per thread     MS WORKER ok, or MS WORKER failed REASON
     held        keeps one session per thread            MS WORKER ok, or MS WORKER cut REASON
+    lookup      calls wrong_indexes() of the database   MS ok SERVER, MS wrong SERVER INDEXES, or MS failed REASON
 
 A slow response is not an error. An attempt fails only if the server or the kernel reports an error.
 """
@@ -160,8 +161,22 @@ def held(worker):
         report(worker, "cut", error)
 
 
+def lookup(worker):
+    """The first thread keeps its session."""
+    session = Session(**DETECT_LOST_PEER)
+    for _ in every(0.5 if worker == 1 else 1):
+        try:
+            indexes, server = session.query("SELECT wrong_indexes(), host(inet_server_addr())")
+            report(*(["wrong", server, indexes] if indexes else ["ok", server]))
+        except psycopg2.Error as error:
+            report("failed", error)
+        if worker != 1:
+            session.close()
+
+
 def main():
-    work = {"write": write, "write-once": write, "probe": probe, "login": login, "connect": connect, "pool": pool, "held": held}[MODE]
+    work = {"write": write, "write-once": write, "probe": probe, "login": login, "connect": connect, "pool": pool, "held": held,
+            "lookup": lookup}[MODE]
     for worker in range(1, SETTINGS["threads"] + 1):
         threading.Thread(target=work, args=(worker,), daemon=True).start()
     while os.read(0, 4096):

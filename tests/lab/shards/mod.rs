@@ -18,6 +18,7 @@ mod interruptions;
 mod migration;
 mod mistakes;
 pub(crate) mod newest;
+pub(crate) mod next_release;
 mod pooler;
 mod power;
 mod release;
