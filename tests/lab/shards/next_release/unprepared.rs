@@ -53,4 +53,6 @@ fn cross_over(stage: &Stage) {
     assert_eq!(file_of(stage, "words_plain"), plain);
     assert_ne!(file_of(stage, "words_lower"), lower);
     assert_eq!(sql(stage, "SELECT active FROM cron.job"), "t");
+    // A server that has not restarted since the upgrade still has Debian 12's C library, and `pg_amcheck` would agree with it.
+    assert_eq!(stage.everywhere(r"SELECT lower(U&'\A7CB') = U&'\0264'"), ["t"; 3]);
 }
