@@ -22,7 +22,7 @@ const NEW: [&str; 2] = ["db04", "db05"];
 const REHEARSE: &[&str] = &["os", "crossover", "--rehearse", "--yes"];
 const CANCEL: &[&str] = &["os", "crossover", "--cancel", "--yes"];
 const AFFECTED: [&str; 3] = ["words_icu", "words_libc", "words_lower"];
-const UNAFFECTED: [&str; 2] = ["words_pkey", "words_plain"];
+const UNAFFECTED: [&str; 2] = ["public.words_pkey", "public.words_plain"];
 const IS_SUBSCRIBED: &str = "SELECT subenabled FROM pg_subscription";
 
 /// The two releases have the same order in every common locale, so this gives the Austrian locale the Swedish order.

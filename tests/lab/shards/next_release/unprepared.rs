@@ -35,6 +35,11 @@ pub(super) fn run_test(mut stage: Stage) {
     // Debian 12's PgBouncer is too old for quorate.
     stage.set("pgbouncer", json!({"pool_size": 5}));
     run_with_warnings(&stage, APPLY);
+    // The hosts that have not rebooted still run PostgreSQL with Debian 12's C library.
+    assert_eq!(run(&stage, &[CROSSOVER, &["--json"]].concat()).exits(5).finding_ids(&["down"]), ["os.crossover"]);
+    for node in [first, second] {
+        run_with_warnings(&stage, &["restart", node, "--yes"]);
+    }
     cross_over(&stage);
     assert_moved(&stage, &NODES);
     assert_eq!(stage.run(&["verify", "--json"]).exits(11).finding_ids(&["degraded", "down"]), ["version.unmaintained"]);
