@@ -76,10 +76,15 @@ fn tags(stage: &Stage, node: &str) -> Value {
 
 /// Requires that Patroni neither promotes the node nor offers it for reads.
 #[track_caller]
-fn assert_restricted(stage: &Stage, node: &str) {
+fn assert_excluded(stage: &Stage, node: &str, reason: &str) {
     let tags = tags(stage, node);
-    assert!(tags["os_change"] == "restricted" && tags["nofailover"] == true, "{node}: {tags}");
+    assert!(tags["os_change"] == reason && tags["nofailover"] == true, "{node}: {tags}");
     assert_eq!(stage.patroni(node, "GET", "/replica", None).0, 503, "{node}: {tags}");
+}
+
+#[track_caller]
+fn assert_restricted(stage: &Stage, node: &str) {
+    assert_excluded(stage, node, "restricted");
 }
 
 #[track_caller]

@@ -1,7 +1,7 @@
 //! With the default locale, each host is prepared, upgraded and rebooted in turn.
 
 use super::{
-    assert_moved, assert_restricted, assert_unrestricted, file_of, reboot, run, run_with_warnings, upgrade_postgresql,
+    assert_excluded, assert_moved, assert_unrestricted, file_of, reboot, run, run_with_warnings, upgrade_postgresql,
     upgrade_system, wait_for_warnings,
 };
 use crate::change::stage::{NODES, Stage};
@@ -36,21 +36,24 @@ pub(super) fn run_test(mut stage: Stage) {
     upgrade_postgresql(stage, &NODES);
 }
 
+fn prepare(stage: &Stage, node: &str) {
+    run_with_warnings(stage, &["os", "prepare", node, "--yes"]);
+    assert_excluded(stage, node, "prepared debian-12");
+}
+
 /// The preparation ends the sessions of clients, even those that have bypassed HAProxy.
 fn prepare_and_cancel(stage: &Stage, node: &str) {
     let target = Target { hosts: vec![stage.address(node)], port: 5432 };
     let session = Client::start(stage.name(), Mode::Held, &target, 1);
     let mark = session.now();
-    run_with_warnings(stage, &["os", "prepare", node, "--yes"]);
-    assert_restricted(stage, node);
+    prepare(stage, node);
     until("the end of the session", || session.lines(mark).iter().any(|line| line.contains(" cut ")).then_some(()));
     run(stage, &["os", "prepare", node, "--cancel", "--yes"]).exits(0);
     assert_unrestricted(stage, node);
 }
 
 fn move_host(stage: &mut Stage, node: &str) {
-    run_with_warnings(stage, &["os", "prepare", node, "--yes"]);
-    assert_restricted(stage, node);
+    prepare(stage, node);
     upgrade_system(stage, &[node]);
     reboot(stage, node);
     run_with_warnings(stage, APPLY);
