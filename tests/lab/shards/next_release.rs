@@ -1,5 +1,6 @@
 //! Clusters that move from Debian 12 to Debian 13, and then from PostgreSQL 15 to 17.
 
+mod failover;
 mod in_place;
 mod new_nodes;
 mod unprepared;
@@ -9,7 +10,9 @@ use serde_json::{Value, json};
 use super::upgrade;
 use crate::base::Base;
 use crate::change::stage::Stage;
+use crate::change::table::APPLY;
 use crate::harness::{Lab, Run, until};
+use crate::safety::{Client, Mark};
 
 pub(crate) use new_nodes::install as install_with_new_hosts;
 
@@ -108,6 +111,14 @@ fn wait_for_warnings(stage: &Stage, expected: &[&str]) {
     });
 }
 
+/// Requires that a client in the mode `Lookup` has had no wrong result.
+#[track_caller]
+fn assert_never_wrong(client: &Client) {
+    let lines = client.lines(Mark::default());
+    let wrong: Vec<&String> = lines.iter().filter(|line| line.split(' ').nth(1) == Some("wrong")).collect();
+    assert!(wrong.is_empty(), "a client got wrong results: {wrong:#?}");
+}
+
 fn upgrade_system(stage: &Stage, nodes: &[&str]) {
     let began = std::time::Instant::now();
     std::thread::scope(|threads| {
@@ -124,6 +135,21 @@ fn reboot(stage: &mut Stage, node: &str) {
     stage.root(node, "systemctl --no-block poweroff");
     until("the host to be off", || (stage.state(node) == "down").then_some(()));
     stage.boot_host(node);
+}
+
+#[track_caller]
+fn prepare(stage: &Stage, node: &str) {
+    run_with_warnings(stage, &["os", "prepare", node, "--yes"]);
+    assert_excluded(stage, node, "prepared debian-12");
+}
+
+/// Takes a replica through the steps of the guide.
+#[track_caller]
+fn move_host(stage: &mut Stage, node: &str) {
+    prepare(stage, node);
+    upgrade_system(stage, &[node]);
+    reboot(stage, node);
+    run_with_warnings(stage, APPLY);
 }
 
 /// Requires an empty plan, PostgreSQL 15 on Debian 13 without a restriction, and valid indexes on these nodes.
@@ -168,6 +194,11 @@ fn in_place() {
 #[test]
 fn new_nodes_with_other_collations() {
     new_nodes::run_test(Stage::copy_of(Base::TwoReleases, "new-nodes"));
+}
+
+#[test]
+fn failover_to_a_restricted_node() {
+    failover::run_test(Stage::copy_of(Base::Bookworm, "failover"));
 }
 
 #[test]

@@ -1,11 +1,10 @@
 //! With the default locale, each host is prepared, upgraded and rebooted in turn.
 
 use super::{
-    assert_excluded, assert_moved, assert_unrestricted, file_of, reboot, run, run_with_warnings, upgrade_postgresql,
-    upgrade_system, wait_for_warnings,
+    assert_moved, assert_unrestricted, file_of, move_host, prepare, run, run_with_warnings, upgrade_postgresql,
+    wait_for_warnings,
 };
 use crate::change::stage::{NODES, Stage};
-use crate::change::table::APPLY;
 use crate::harness::until;
 use crate::safety::{Client, Mode, Target};
 
@@ -19,6 +18,7 @@ pub(super) fn run_test(mut stage: Stage) {
     prepare_and_cancel(&stage, replicas[0]);
     for node in &replicas {
         move_host(&mut stage, node);
+        assert_unrestricted(&stage, node);
         wait_for_warnings(&stage, &["os.mixed"]);
         let status = run_with_warnings(&stage, &["status", "--json"]);
         assert!(status.out.contains(r#""releases""#), "{}", status.out);
@@ -36,11 +36,6 @@ pub(super) fn run_test(mut stage: Stage) {
     upgrade_postgresql(stage, &NODES);
 }
 
-fn prepare(stage: &Stage, node: &str) {
-    run_with_warnings(stage, &["os", "prepare", node, "--yes"]);
-    assert_excluded(stage, node, "prepared debian-12");
-}
-
 /// The preparation ends the sessions of clients, even those that have bypassed HAProxy.
 fn prepare_and_cancel(stage: &Stage, node: &str) {
     let target = Target { hosts: vec![stage.address(node)], port: 5432 };
@@ -49,13 +44,5 @@ fn prepare_and_cancel(stage: &Stage, node: &str) {
     prepare(stage, node);
     until("the end of the session", || session.lines(mark).iter().any(|line| line.contains(" cut ")).then_some(()));
     run(stage, &["os", "prepare", node, "--cancel", "--yes"]).exits(0);
-    assert_unrestricted(stage, node);
-}
-
-fn move_host(stage: &mut Stage, node: &str) {
-    prepare(stage, node);
-    upgrade_system(stage, &[node]);
-    reboot(stage, node);
-    run_with_warnings(stage, APPLY);
     assert_unrestricted(stage, node);
 }

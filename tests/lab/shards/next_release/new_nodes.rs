@@ -6,15 +6,15 @@ use std::process::Stdio;
 use serde_json::{Value, json};
 
 use super::{
-    CROSSOVER, assert_moved, assert_restricted, assert_unrestricted, file_of, leader, run, run_with_warnings, sql,
-    upgrade_postgresql, wait_for_warnings,
+    CROSSOVER, assert_moved, assert_never_wrong, assert_restricted, assert_unrestricted, file_of, leader, run,
+    run_with_warnings, sql, upgrade_postgresql, wait_for_warnings,
 };
 use crate::base::Base;
 use crate::change::stage::{NODES, Stage};
 use crate::change::table::APPLY;
 use crate::harness::{Lab, Run, until};
 use crate::past::{Part, Past};
-use crate::safety::{Client, Mark, Mode};
+use crate::safety::{Client, Mode};
 use crate::shards::upgrade::text;
 
 /// The hosts that join before the crossover.
@@ -65,11 +65,7 @@ impl Readers {
 
     #[track_caller]
     fn assert_never_wrong(&self) {
-        for (number, client) in self.0.iter().enumerate() {
-            let lines = client.lines(Mark::default());
-            let wrong: Vec<&String> = lines.iter().filter(|line| line.split(' ').nth(1) == Some("wrong")).collect();
-            assert!(wrong.is_empty(), "client {number} got wrong results: {wrong:#?}");
-        }
+        self.0.iter().for_each(assert_never_wrong);
     }
 
     /// Also waits until every port serves.

@@ -1,4 +1,4 @@
--- Words whose order or case differs between the releases, in a database whose default collation differs too.
+-- Words whose order or case differs between the releases. `libc` has the default collation of the database.
 SET ROLE lab;
 CREATE TABLE words (
     id serial PRIMARY KEY,
