@@ -2,10 +2,9 @@
 
 use super::{
     CROSSOVER, assert_never_wrong, assert_restricted, assert_unrestricted, assert_valid_indexes, file_of, move_host,
-    run, run_with_warnings, sql, wait_for_warnings,
+    run, run_with_warnings, sql,
 };
 use crate::change::stage::{NODES, Stage};
-use crate::change::table::APPLY;
 use crate::harness::until;
 use crate::safety::Mode;
 use crate::shards::upgrade::text;
@@ -35,28 +34,30 @@ pub(super) fn run_test(mut stage: Stage) {
     let warnings = run(&stage, &["verify", "--json"]).finding_ids(&["degraded", "down"]);
     assert!(warnings.iter().any(|id| id == "postgresql.collation"), "{warnings:?}");
 
-    run_with_warnings(&stage, &[CROSSOVER, &skip].concat());
+    let crossed = text(&run_with_warnings(&stage, &[CROSSOVER, &skip].concat()));
+    assert!(crossed.contains(&format!("quorate node remove {lost}")), "{crossed}");
     assert_ne!(file_of(&stage, "words_lower"), index);
     for node in &replicas {
         assert_unrestricted(&stage, node);
     }
     assert_valid_indexes(&stage, &replicas, 15);
 
-    rejoin(&mut stage, lost);
-    stage.lab().stop_watching_after(|| run_with_warnings(&stage, &["verify"]));
+    remove_and_boot(&mut stage, lost);
+    // The cluster lacks a third node, so it is not healthy.
+    stage.lab().stop_watching_after(|| run(&stage, &["verify"]));
     stage.down();
 }
 
-/// The former leader has missed its restriction, and cannot read the rebuilt index.
-fn rejoin(stage: &mut Stage, node: &str) {
+/// The former leader has missed its restriction, and cannot read the rebuilt index. The crossover has said to remove it.
+fn remove_and_boot(stage: &mut Stage, node: &str) {
     let reader = stage.client(Mode::Lookup, 5001, 2);
     reader.good();
+    run_with_warnings(stage, &["node", "remove", node, "--skip-unreachable", node, "--yes"]);
     stage.boot_host(node);
-    let wrong = || stage.sql_in("lab", node, "SELECT wrong_indexes() WHERE pg_is_in_recovery()");
-    until("the former leader to replay the rebuild", || wrong().filter(|indexes| indexes == "words_lower"));
-    run_with_warnings(stage, APPLY);
-    assert_restricted(stage, node);
-    wait_for_warnings(stage, &["os.mixed"]);
+    until("its Patroni to stay out of the cluster", || {
+        let said = stage.root(node, "journalctl -b -u patroni -o cat; systemctl is-active patroni || true");
+        (said.contains("was removed from the cluster") && said.ends_with("inactive")).then_some(())
+    });
     reader.good();
     assert_never_wrong(&reader);
 }
