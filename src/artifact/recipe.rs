@@ -114,7 +114,7 @@ fn without_openssl(key: &str) -> &str {
 
 /// The name of a system that a build is for: builds for one run on no other.
 pub fn system(os: &Os, arch: Arch) -> String {
-    format!("{os}-{arch}")
+    os.build_system(arch)
 }
 
 #[cfg(test)]

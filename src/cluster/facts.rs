@@ -27,6 +27,11 @@ pub struct Os {
 }
 
 impl Os {
+    /// Returns the name of the system that a program is built for.
+    pub fn build_system(&self, arch: Arch) -> String {
+        format!("{self}-{arch}")
+    }
+
     /// Returns the release as the distribution writes it.
     pub fn release(&self) -> String {
         // Ubuntu's second number is a month of two digits.

@@ -40,6 +40,15 @@ pub struct HostView {
 }
 
 impl HostView {
+    /// Returns whether a program is installed in a build for another system, as after an upgrade of the operating system.
+    /// A static program is built for `linux`.
+    pub(super) fn has_foreign_build(&self, program: &crate::component::Program) -> bool {
+        let built = self.state.as_ref().and_then(|state| state.builds.get(&program.root));
+        built
+            .zip(self.facts.as_ref())
+            .is_some_and(|(built, facts)| *built != facts.os.build_system(facts.arch) && !built.starts_with("linux-"))
+    }
+
     /// Returns a component's data folder; empty if it has none.
     pub fn folder(&self, component: ComponentName) -> &str {
         self.folders.get(&component).map_or("", String::as_str)

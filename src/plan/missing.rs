@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::need::{Need, Needs, base, newer, restart};
 use super::{Action, ActionKind, HostView, Impact, ObservedNode, Origin, Reason, Refusal, step};
 use crate::cluster::NodeName;
-use crate::component::rules::{Cost, Rule};
+use crate::component::rules::{self, Cost, Rule};
 use crate::component::{Account, DesiredNode, Directory, File, Program, Repository};
 use crate::health::{ClusterState, Obstacle};
 use crate::message::{Message, Phrase, ToMessage, msg, plural};
@@ -113,7 +113,7 @@ pub fn unclear(wanted: &DesiredNode, node: &ObservedNode) -> Vec<String> {
 }
 
 /// Returns the packages, accounts, directories, programs and security labels that a node needs before any service is changed.
-fn preparation(wanted: &DesiredNode, node: &ObservedNode, obstacles: &[Obstacle]) -> NodePlan {
+fn preparation(wanted: &DesiredNode, node: &ObservedNode, host: &HostView, obstacles: &[Obstacle]) -> NodePlan {
     // A new link repairs a program that has only the wrong interpreter.
     let is_broken = |program: &Program| {
         let root = format!("{}/", program.root);
@@ -138,7 +138,9 @@ fn preparation(wanted: &DesiredNode, node: &ObservedNode, obstacles: &[Obstacle]
         programs: wanted
             .programs
             .iter()
-            .filter(|program| !node.programs.contains_key(&program.root) || is_broken(program))
+            .filter(|program| {
+                !node.programs.contains_key(&program.root) || is_broken(program) || host.has_foreign_build(program)
+            })
             .cloned()
             .collect(),
         booleans: node.booleans.iter().cloned().collect(),
@@ -175,7 +177,7 @@ pub(super) fn of(
     let database = cluster_state.databases.get(name);
     let state = |unit: &str| node.units.get(unit).cloned().unwrap_or_default();
     let obstacles = cluster_state.obstacles.get(name).map_or(&[][..], Vec::as_slice);
-    let mut plan = preparation(wanted, node, obstacles);
+    let mut plan = preparation(wanted, node, host, obstacles);
     plan.restores_base_file = obstacles.iter().any(|obstacle| matches!(obstacle, Obstacle::BaseFile { .. }));
     // Every preparation writes the name of the cluster into this directory.
     plan.directories.extend(host.damaged(HostView::OWNER).map(|_| Directory {
@@ -244,6 +246,12 @@ pub(super) fn of(
         }
         if ours {
             need.programs(service, wanted, node, &unit, &mut plan);
+            let is_rebuilt =
+                |program: &Program| program.component == service.component && host.has_foreign_build(program);
+            if !need.stopped && wanted.programs.iter().any(is_rebuilt) {
+                let why = msg!("the program was built for another release of the operating system");
+                need.takes(restart(service.component), rules::of_program(service.component), why);
+            }
             refused.extend(step::refusal(name, service, wanted, node, &unit, cluster_state));
         }
         if ours && unit.restart_due > unit.started && !need.stopped {

@@ -178,6 +178,7 @@ def collect(query: RequestState, seconds: int) -> dict[str, str]:
     sections["sums"] = lines(checksum, names("file"))
     sections["accounts"] = lines(lambda name: f"{pwd.getpwnam(name).pw_name}:", names("account"))
     sections["programs"] = lines(archive_checksum, names("program"))
+    sections["builds"] = lines(lambda root: f"{read(f'{root}/.quorate-build').strip()} {root}", names("program"))
     sections.update(data_sections(names("data"), names("identity")))
     sections.update(selinux_sections(names, seconds))
     sections["packages"] = output(packages, seconds)

@@ -83,6 +83,8 @@ pub struct ObservedNode {
     pub packages: BTreeSet<String>,
     /// Programs by their root: the sum of the archive they came from.
     pub programs: BTreeMap<String, String>,
+    /// The system that each of them was built for, such as `debian-13-amd64`.
+    pub builds: BTreeMap<String, String>,
     /// Links and where they lead.
     pub links: BTreeMap<String, String>,
     /// Units, services and masked ones.
@@ -259,6 +261,7 @@ impl ObservedNode {
             accounts: text("accounts").lines().filter_map(|line| Some(line.split_once(':')?.0.to_owned())).collect(),
             packages: text("packages").lines().filter_map(package).collect(),
             programs: text("programs").lines().filter_map(pair).collect(),
+            builds: text("builds").lines().filter_map(pair).collect(),
             links,
             units,
             labels: text("labels").lines().chain(text("trees").lines()).map(str::to_owned).collect(),

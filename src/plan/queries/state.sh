@@ -44,11 +44,14 @@ hold() {
         [ $# -gt 1 ] || mounts="$mounts$d$newline"
     done
 }
-# The mark of its archive in each program's folder.
+# The marks in each program's folder: the checksum of its archive, and the system that it was built for.
 mark() {
-    marked=
+    marked='' built=''
     for p; do
         if { read -r sum <"$p/.quorate-sum"; } 2>/dev/null; then marked="$marked$sum $p$newline"; fi
+        system=
+        { read -r system <"$p/.quorate-build"; } 2>/dev/null
+        [ -z "$system" ] || built="$built$system $p$newline"
     done
 }
 # What SELinux's policy would label otherwise; nothing is changed. The last " from " is the tool's own.
@@ -66,6 +69,7 @@ eval "section sums sha256sum -- $files"
 [ -z "$wanted" ] || eval "section packages packages $wanted"
 eval "mark $programs"
 say programs "$marked"
+say builds "$built"
 units() {
     systemctl show "$@"
     for unit in $masked; do printf '\nId=%s\nLoadState=masked\n' "$unit"; done

@@ -115,6 +115,8 @@ fn observed(node: &ObservedNode) -> Value {
         accounts,
         packages,
         programs,
+        // The checksum of a program's archive covers its system.
+        builds: _,
         links,
         units,
         labels,
