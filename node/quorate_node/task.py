@@ -54,6 +54,10 @@ def perform(node: str, task: TaskRequest) -> object:
         from .adoption.steps import perform as perform_adoption
 
         return perform_adoption(task["adoption"])
+    if "release" in task:
+        from .release.steps import perform as perform_release
+
+        return perform_release(task["release"])
     if not os.path.exists(CONFIGURATION):
         raise texts.Refusal("not_set_up")
     site = Site(node, configured_directory("bin_dir"))

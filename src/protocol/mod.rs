@@ -10,6 +10,7 @@ mod measure;
 mod pgbouncer;
 mod probe;
 pub mod program;
+mod release;
 mod restore;
 mod runtime;
 mod services;
@@ -35,6 +36,7 @@ pub use probe::{
     BackupQuery, DatabaseQuery, EtcdQuery, HaproxyQuery, Login, NetworkTests, PresentedCertificate, ProbeRequest,
     RepositoryCheck, SetAsideQuery, WriteTest,
 };
+pub use release::*;
 pub use restore::{
     CopyState, ReplicationSlot, RestorePurpose, RestoreStage, RestoreState, RestoreStep, Restored, ServerRole,
     Shortfall, Verified, WalLoss,

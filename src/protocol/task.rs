@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{AdoptionStep, ExtractRequest, RestoreStep, SiteStep, UpgradeStep};
+use super::{AdoptionStep, ExtractRequest, ReleaseStep, RestoreStep, SiteStep, UpgradeStep};
 use crate::message::{Message, ToMessage};
 
 /// The request of a task.
@@ -25,6 +25,8 @@ pub enum TaskRequest {
     Extract(ExtractRequest),
     /// One step of an adoption.
     Adoption(AdoptionStep),
+    /// One step of a change of the operating system.
+    Release(ReleaseStep),
 }
 
 /// The query to run on a restored copy.

@@ -125,6 +125,12 @@ def postgresql_port() -> int:
         return int(lock.read(8192).split(b"\n")[3])
 
 
+def os_release() -> dict[str, str]:
+    with open("/etc/os-release", encoding="utf-8", errors="replace") as file:
+        variables = (line.strip().partition("=") for line in file)
+        return {name: value.strip('"') for name, _, value in variables if name in ("ID", "ID_LIKE", "VERSION_ID")}
+
+
 class Probe:
     """One run of the queries."""
 
@@ -229,6 +235,7 @@ class Probe:
             queries["patroni"] = lambda: self.patroni_status(api)
             queries["patroni_cluster"] = lambda: api.get("/cluster")
             queries["patroni_config"] = lambda: api.get("/config")
+            queries["os_release"] = os_release
             if os.path.exists(REPLAY_HOLD):
                 queries["replay_hold"] = lambda: import_module("quorate_node.patroni.delayed").describe_hold()
         if member := request["etcd"]:

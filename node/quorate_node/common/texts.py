@@ -23,6 +23,11 @@ ACCEPT_LOSS = (
 )
 
 TEXTS = {
+    # A change of the operating system.
+    "release_template": Text(
+        "{path} has no section `tags` or no list `pg_hba` in block style",
+        "Restore them as in quorate's own template, and run `quorate apply`.",
+    ),
     # Backups.
     "readable": Text("the backup repository is readable"),
     "archive_complete": Text("all WAL since the last backup is in the archive"),

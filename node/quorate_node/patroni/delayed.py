@@ -13,12 +13,12 @@ import re
 import subprocess
 import time
 
-from ..common import systemd
 from ..common.files import write_durably
 from ..common.texts import Refusal
 from ..postgresql import wal
 from ..postgresql.privileges import as_postgres
 from .configuration import PATRONI_CONFIGURATION, configured_directory
+from .edit import change_and_reload
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -41,20 +41,7 @@ STABLE_SECONDS = 1
 
 
 def set_delay(value: str) -> None:
-    with open(PATRONI_CONFIGURATION, encoding="utf-8") as file:
-        text, status = file.read(), os.fstat(file.fileno())
-    if (changed := DELAY.sub(lambda line: line[1] + value, text)) != text:
-        descriptor = os.open(temporary := f"{PATRONI_CONFIGURATION}.hold", os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW, 0o600)
-        with open(descriptor, "w", encoding="utf-8") as file:
-            file.write(changed)
-            file.flush()
-            os.fchown(descriptor, status.st_uid, status.st_gid)
-            os.fchmod(descriptor, status.st_mode & 0o7777)
-            os.fsync(descriptor)
-        os.rename(temporary, PATRONI_CONFIGURATION)
-        subprocess.run(["sync", os.path.dirname(PATRONI_CONFIGURATION)], check=True)
-    if not systemd.stopped(["patroni.service"]):
-        systemd.perform({"unit": "patroni.service", "action": "reload"}, 30)
+    change_and_reload(lambda text: DELAY.sub(lambda line: line[1] + value, text))
 
 
 def is_effective(server: Server) -> bool:

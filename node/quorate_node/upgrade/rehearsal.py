@@ -17,6 +17,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Callable
 
+    from ..postgresql.installation import Installation
     from ..protocol import InstalledVersion, Login, UpgradeStepRehearse
     from .records import Setup
 
@@ -33,25 +34,29 @@ def directory(setup: Setup) -> str:
 
 
 def discard(setup: Setup) -> None:
+    discard_copy(setup["old"]["data_dir"], directory(setup))
+
+
+def discard_copy(data: str, path: str) -> None:
     """The servers of a rehearsal have ended with its job."""
-    for location in tablespaces(setup["old"]["data_dir"]).values():
+    for location in tablespaces(data).values():
         remove_tree(f"{location}/{HOLDING}")
-    remove_tree(directory(setup))
+    remove_tree(path)
 
 
-def copy(setup: Setup, login: Login, target: str) -> None:
-    data, live = setup["old"]["data_dir"], instance.installation(setup, setup["old"])
+def copy(live: Installation, programs: side_copy.Programs, data: str, login: Login, target: str) -> None:
+    """Copies the running server, whose directory is `data`."""
     locations = tablespaces(data)
     sizes = [(locations.get(oid, data), size) for oid, size in Server(live).select(SIZES).items()]
     side_copy.require_space((path, size + size // 10 + checks.RESERVE_BYTES) for path, size in sizes)
-    passfile = f"{directory(setup)}/pgpass"
+    passfile = f"{os.path.dirname(target)}/pgpass"
     with open(os.open(passfile, os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="utf-8") as file:
         file.write("*:*:*:*:" + login["password"].replace("\\", "\\\\").replace(":", "\\:") + "\n")
     escaped = [location.replace("=", "\\=") for location in locations.values()]
     arguments = [f"--tablespace-mapping={location}={location}/{HOLDING}" for location in escaped]
     arguments += [f"--host={live.socket_dir}", f"--port={live.port}", f"--username={login['name']}", f"--pgdata={target}"]
     environment = {"PGPASSFILE": passfile, "PGOPTIONS": "-c wal_sender_timeout=10min"}
-    side_copy.run(setup["old"], "pg_basebackup", "-w", "--checkpoint=fast", "--no-manifest", *arguments, environment=environment)
+    side_copy.run(programs, "pg_basebackup", "-w", "--checkpoint=fast", "--no-manifest", *arguments, environment=environment)
     remove_file(passfile)
     # Recovery would create a new tablespace in the location of the live one.
     if tablespaces(data) != locations:
@@ -93,7 +98,7 @@ def rehearse(request: UpgradeStepRehearse, login: Login) -> dict[str, object]:
     os.mkdir(directory(setup), 0o700)
     try:
         with side_copy.guarded(directory(setup), tablespaces(setup["old"]["data_dir"]).values()):
-            copy(setup, login, old)
+            copy(instance.installation(setup, setup["old"]), setup["old"], setup["old"]["data_dir"], login, old)
             with side_copy.running(setup["old"], old):
                 pass
             instance.create(setup, old, new, None)

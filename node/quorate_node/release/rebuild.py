@@ -1,0 +1,103 @@
+"""Rebuilds the indexes that depend on changed rules for text, on the leader or on a side copy."""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from ..postgresql import psql, side_copy
+from ..restore.directories import tablespaces
+from ..upgrade import rehearsal
+from . import catalog
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Collection
+    from typing import Callable
+
+    from ..postgresql.sql import Server
+    from ..protocol import IndexFailure, Login, Rebuilt
+    from .catalog import Dependent
+
+MOST_SESSIONS = 4
+
+# The database keeps its search_path, on which the function of an index may rely. PostgreSQL runs that function as the table's owner.
+OPTIONS = (
+    "-c default_transaction_read_only=off -c client_min_messages=error -c statement_timeout=0 -c lock_timeout=0 -c row_security=on"
+)
+NO_TRANSACTION_LIMIT = "SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings WHERE name OPERATOR(pg_catalog.=) 'transaction_timeout';"
+
+# A collation that does not suit the database's encoding cannot be named.
+REFRESH_VERSIONS = r"""
+SET statement_timeout = 0;
+DO $$
+DECLARE
+    one record;
+BEGIN
+    FOR one IN SELECT oid, collnamespace, collname, collversion FROM pg_collation WHERE collversion IS NOT NULL AND collprovider <> 'd' LOOP
+        BEGIN
+            IF one.collversion <> pg_collation_actual_version(one.oid) THEN
+                EXECUTE format('ALTER COLLATION %s.%I REFRESH VERSION', one.collnamespace::regnamespace, one.collname);
+            END IF;
+        EXCEPTION WHEN undefined_object THEN NULL;
+        END;
+    END LOOP;
+END $$;
+SELECT format('ALTER DATABASE %I REFRESH COLLATION VERSION', datname) FROM pg_database d
+WHERE datname = current_database() AND to_jsonb(d) ->> 'datcollversion' IS NOT NULL \gexec
+"""
+
+
+def affected_indexes(server: Server, changed: Collection[str]) -> list[Dependent]:
+    """The largest come first, so that the sessions end at about the same time."""
+    indexes = (one for one in catalog.dependents(server)["objects"] if one["kind"] == "index")
+    return sorted((one for one in indexes if one["is_stale"] or set(one["rules"]) & set(changed)), key=lambda one: -one["bytes"])
+
+
+def key(index: Dependent) -> str:
+    return ascii((index["database"], index["name"]))
+
+
+def rebuild(server: Server, changed: Collection[str], skipped: Collection[str], report: Callable[[str, int, int], None]) -> Rebuilt:
+    """Calls `report` with the key of each rebuilt index, the bytes that are done, and their total. One failure does not stop the rest."""
+    started, lock, done = time.monotonic(), threading.Lock(), 0
+    indexes = [index for index in affected_indexes(server, changed) if key(index) not in skipped]
+    total = sum(index["bytes"] for index in indexes)
+
+    def reindex(index: Dependent) -> IndexFailure | None:
+        nonlocal done
+        # PostgreSQL has quoted the name.
+        script = f"{NO_TRANSACTION_LIMIT}\nREINDEX INDEX {index['name']};"
+        try:
+            server.psql(psql.STOP_ON_ERROR, script=script, database=index["database"], options=OPTIONS)
+        except psql.SqlError as error:
+            return {"database": index["database"], "name": index["name"], "error": " ".join(str(error).split())}
+        with lock:
+            done += index["bytes"]
+            report(key(index), done, total)
+        return None
+
+    with ThreadPoolExecutor(max(1, min(MOST_SESSIONS, (os.cpu_count() or 1) // 2))) as sessions:
+        failures = [failure for failure in sessions.map(reindex, indexes) if failure]
+    for database in [] if failures else catalog.open_databases(server):
+        server.execute(REFRESH_VERSIONS, database)
+    return {"milliseconds": round(1000 * (time.monotonic() - started)), "failures": failures}
+
+
+def rehearse(live: Server, data: str, login: Login, changed: Collection[str]) -> Rebuilt:
+    """The postgres user runs this function."""
+    directory = f"{data}.crossover-rehearsal"
+    with open(f"{data}/PG_VERSION", encoding="utf-8") as file:
+        programs: side_copy.Programs = {"bin_dir": live.site.bin_dir, "major": int(file.read())}
+    rehearsal.discard_copy(data, directory)
+    os.mkdir(directory, 0o700)
+    try:
+        with side_copy.guarded(directory, tablespaces(data).values()):
+            rehearsal.copy(live.site, programs, data, login, f"{directory}/data")
+            with side_copy.recovered(programs, f"{directory}/data", "", {}, lambda _: None, "immediate") as server:
+                return rebuild(server, changed, (), lambda *_: None)
+    finally:
+        if not side_copy.is_running(f"{directory}/data"):
+            rehearsal.discard_copy(data, directory)
