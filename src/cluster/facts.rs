@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::{Daemon, Interface, Version, words};
+use super::{Daemon, Interface, Standing, Version, words};
 
 /// A family of operating systems that share package names and paths.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
@@ -27,6 +27,33 @@ pub struct Os {
 }
 
 impl Os {
+    /// Reads the variables of `/etc/os-release`.
+    pub fn of(release: &BTreeMap<String, String>) -> Option<Self> {
+        let id = release.get("ID")?.clone();
+        let like = release.get("ID_LIKE").map_or("", String::as_str);
+        let is = |names: &[&str]| names.iter().any(|name| id == *name || like.split(' ').any(|word| word == *name));
+        let family = if is(&["debian", "ubuntu"]) {
+            OsFamily::Debian
+        } else if is(&["rhel", "centos", "fedora"]) {
+            OsFamily::Rhel
+        } else {
+            return None;
+        };
+        Some(Self { family, id, version: Version::parse(release.get("VERSION_ID")?).ok()? })
+    }
+
+    /// Returns whether `C.UTF-8` sorts by code point in another release of this system, such as `debian-12`. glibc has done so
+    /// since 2.35, and in RHEL 9.
+    pub fn sorts_by_code_point_in(&self, release: &str) -> bool {
+        let first = match self.family {
+            OsFamily::Rhel => 9,
+            OsFamily::Debian if self.id == "ubuntu" => 22,
+            OsFamily::Debian => 12,
+        };
+        let major = release.rsplit('-').next().and_then(|version| version.split('.').next()?.parse::<u32>().ok());
+        major.is_some_and(|major| major >= first)
+    }
+
     /// Returns the name of the system that a program is built for.
     pub fn build_system(&self, arch: Arch) -> String {
         format!("{self}-{arch}")
@@ -112,6 +139,8 @@ pub struct Facts {
     pub selinux: bool,
     /// Whether `quorate extract` has held the replay of this delayed replica.
     pub holds_replay: bool,
+    /// Its state in a change of release.
+    pub standing: Standing,
     /// Its PostgreSQL servers.
     pub postgresql: InstalledServers,
     /// The name of the systemd-networkd file that configures the VIP's interface, such as `10-netplan-eth0.network`; `None` if networkd

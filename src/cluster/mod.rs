@@ -38,6 +38,7 @@ pub mod settings;
 mod shell;
 mod site;
 mod slot;
+mod standing;
 mod storage;
 mod timings;
 mod version;
@@ -75,6 +76,7 @@ pub use settings::{Cluster, Durability, InstallMethod, Node, ReplicaBalance, Ssh
 pub use shell::{shell_path, shell_word};
 pub use site::{SITE_SLOT, Site};
 pub use slot::{Decoding, MIRROR_PREFIX, Slot, SlotType, member_slot};
+pub use standing::{Duty, Libraries, Standing, TextRules};
 pub use storage::Tablespace;
 pub use timings::{Preset, Timings};
 pub use version::{InvalidVersion, Version};

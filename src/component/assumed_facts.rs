@@ -56,6 +56,7 @@ pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
         ufw: false,
         selinux: false,
         holds_replay: false,
+        standing: crate::cluster::Standing::default(),
         postgresql: crate::cluster::InstalledServers::default(),
         network_file: None,
         packages: BTreeMap::new(),

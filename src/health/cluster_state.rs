@@ -84,6 +84,8 @@ pub struct ClusterState {
     pub replay_holds: BTreeSet<NodeName>,
     /// The members whose Patroni runs, but whose REST API no connection reaches.
     pub blocked_apis: BTreeSet<NodeName>,
+    /// The releases of the database nodes.
+    pub releases: super::Releases,
     /// The nodes without the role `postgresql`. Patroni never lists them.
     pub without_database: BTreeSet<NodeName>,
     /// The state of the running daemons that the inventory does not describe. Only a full query finds all of it.

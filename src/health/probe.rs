@@ -74,6 +74,9 @@ pub struct Probe {
     /// The state of the rewind or copy. Only a node that does not stream reports it.
     #[serde(default = "not_asked")]
     pub rejoin: QueryResult<Rejoin>,
+    /// The variables of `/etc/os-release` on a database node.
+    #[serde(default = "not_asked")]
+    pub os_release: QueryResult<BTreeMap<String, String>>,
     /// The hold of a delayed replica, if it has one.
     #[serde(default)]
     pub replay_hold: Option<QueryResult<super::ReplayHold>>,

@@ -39,6 +39,9 @@ pub struct Status {
     /// The effects of the loss of each zone. It is empty unless the cluster has zones and accepts writes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub zones: Vec<ZoneStatus>,
+    /// The release of each database node, during a change of the operating system.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub releases: Vec<super::NodeRelease>,
     /// Why the leader cannot commit, if a reason is known.
     #[serde(skip)]
     pub blocked_commits: Option<Phrase>,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use crate::cluster::{
-    Arch, ClientNetwork, Daemon, Facts, InstalledServers, Interface, Network, Os, Version, full_prefix,
+    Arch, ClientNetwork, Daemon, Facts, InstalledServers, Interface, Network, Os, Standing, Version, full_prefix,
 };
 use crate::message::{Message, msg};
 
@@ -135,6 +135,10 @@ pub struct Survey {
     pub rpm_keys: Option<String>,
     /// Whether `quorate extract` has held the replay of this delayed replica.
     pub holds_replay: bool,
+    /// Its state in a change of release.
+    pub standing: Standing,
+    /// The release that its Patroni was built for, such as `debian-12`.
+    pub built_on: Option<String>,
     /// The package archive that the host's own sources name, if it is one of Debian's kind.
     pub archive: Option<String>,
     /// The names of the systemd-networkd files that configure its interfaces, by interface.
@@ -194,6 +198,12 @@ pub enum FileFault {
 }
 
 impl Survey {
+    /// Returns the release that the host had at the last `apply`, if it has another one now.
+    pub fn former_release(&self) -> Option<&str> {
+        let now = self.os.as_ref()?.to_string();
+        self.built_on.as_deref().filter(|built| *built != now)
+    }
+
     /// Returns the entries of `addresses` that have the same address family as `like`.
     pub fn addresses_like(&self, like: IpAddr) -> impl Iterator<Item = &(String, IpAddr, u8)> {
         self.addresses.iter().filter(move |(_, address, _)| address.is_ipv6() == like.is_ipv6())
@@ -289,6 +299,7 @@ impl Survey {
             ufw: self.firewall.ufw,
             selinux: self.selinux,
             holds_replay: self.holds_replay,
+            standing: self.standing.clone(),
             postgresql: self.postgresql.clone(),
             network_file: self.network_files.get(found.0).cloned(),
             packages: self.packages.clone(),

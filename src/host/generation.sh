@@ -18,7 +18,7 @@ if [ -e "$all/$number" ]; then mv -T "$all/$number" "$all/.old-$number" || fail 
 mv -T "$new" "$all/$number" && ln -sfn "$number" "$all/.current.new" && mv -fT "$all/.current.new" "$all/current" || exit 1
 flush "$all"
 # From here on this generation says what was set.
-rm -f /var/lib/quorate/begun /var/lib/quorate/written
+rm -f /var/lib/quorate/begun /var/lib/quorate/written /var/lib/quorate/former-build
 rm -rf "$all"/.old-*
 cd "$all" || exit 1
 after_newest() { printf '%s\n' [0-9]* | sort -rn | tail -n "+$(($1 + 1))"; }

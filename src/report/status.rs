@@ -71,11 +71,13 @@ pub(super) fn places(status: &Status) -> Vec<(Phrase, Message)> {
         let text = msg!("{description}. {hint}", description = workflow.description(), hint = workflow.hint());
         (phrase!("unfinished"), text.map_verbatim(&plain))
     });
+    let releases = (!status.releases.is_empty()).then(|| crate::health::NodeRelease::describe(&status.releases));
     run.into_iter()
         .chain(workflow)
         .chain(topology::roles(status).map(|text| (phrase!("roles"), text)))
         .chain(status.sites.as_ref().map(|both| (phrase!("sites"), sites(both))))
         .chain(status.migration.map(|stream| (phrase!("migration"), stream.describe())))
+        .chain(releases.map(|text| (phrase!("releases"), text.map_verbatim(&plain))))
         .chain([(WRITES, route(&status.writes)), (READS, route(&status.reads))])
         .chain(status.routes.iter().map(|one| (phrase!("route"), named_route(one))))
         .chain(status.pooled.as_ref().map(|ports| (phrase!("pooled"), pooled(ports))))

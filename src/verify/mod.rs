@@ -78,8 +78,9 @@ fn services() -> impl Iterator<Item = ComponentName> {
 
 /// Judges all answers.
 pub fn evaluate(cluster: &Cluster, wanted: ExpectedState<'_>, probes: &Probes, scope: Scope) -> Vec<Finding> {
-    let (answers, ClusterState { leader, is_standby, .. }) = (answers(probes), cluster_state(cluster, probes));
-    let leader = leader.as_ref();
+    let (answers, ClusterState { leader, is_standby, releases, .. }) =
+        (answers(probes), cluster_state(cluster, probes));
+    let (cluster, leader) = (&*releases.applied_to(cluster), leader.as_ref());
     let standby_settings = is_standby.then(|| component::patroni::site::as_standby(cluster, wanted.dcs));
     let wanted = ExpectedState { dcs: standby_settings.as_ref().unwrap_or(wanted.dcs), ..wanted };
     let silenced = probes.iter().filter(|(_, probe)| probe.is_err()).map(|(name, _)| name).collect();

@@ -37,6 +37,7 @@ fn entry_address_at(cluster: &Cluster, port: u16) -> String {
 /// Returns how the cluster is, by answers to questions that need no secret.
 pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
     let (answers, state) = (answers(probes), super::cluster_state(cluster, probes));
+    let cluster = &*state.releases.applied_to(cluster);
     let routes = client_routes(cluster, &answers);
     let mut nodes: Vec<NodeStatus> =
         cluster.nodes.iter().map(|node| node_status(cluster, node, &answers, &state, routes.as_ref())).collect();
@@ -81,6 +82,7 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
         migration: (state.is_standby && cluster.migrate.is_some())
             .then(|| component::checks::migration::stream(&answers, state.leader.as_ref()).unwrap_or_default()),
         zones: Vec::new(),
+        releases: state.releases.rows(),
         blocked_commits: blocked_commits(cluster, &answers, &state),
         lets_in: (!answers.is_empty()).then(|| !findings.iter().any(shut)),
         can_lose: least.map(|(hosts, _)| hosts),

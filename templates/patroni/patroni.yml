@@ -166,3 +166,11 @@ tags:
   # Patroni only reports this tag. It tells the health checks that the replay is late on purpose.
   delay: {{ delay }}
 {%- endif %}
+{%- if os_change %}
+  # Patroni only reports this tag. A change of the operating system has set noloadbalance, and possibly nofailover.
+  os_change: {{ os_change }}
+{%- endif %}
+{%- if indexed_with %}
+  # The release and the libraries that the indexes were built with. This host's libraries can give other results.
+  indexed_with: {{ indexed_with }}
+{%- endif %}

@@ -102,6 +102,7 @@ pub(crate) fn facts(cluster: &Cluster, os: &Os) -> BTreeMap<NodeName, Facts> {
         ufw: false,
         selinux: false,
         holds_replay: false,
+        standing: quorate::cluster::Standing::default(),
         postgresql: quorate::cluster::InstalledServers::default(),
         network_file: None,
         packages: BTreeMap::new(),

@@ -30,5 +30,10 @@ nobody() { if [ -O /proc/1 ]; then setpriv --reuid=65534 --regid=65534 --clear-g
 }
 rm -f "$new/.said"
 printf '%s\n' "$sum" >"$new/.quorate-sum"
+# An interrupted run must not lose the only evidence that the host has changed its release.
+former=/var/lib/quorate/former-build
+if [ -f "$root/pyvenv.cfg" ] && [ ! -s $former ] && [ "$(cat "$root/.quorate-build")" != "$system" ]; then
+    cp "$root/.quorate-build" $former && flush $former "${former%/*}" || exit 1
+fi
 # After a power cut, the checksum must not mark empty files as complete.
 flush_tree "$new" && rm -rf "$root" && mv "$new" "$root" && flush "${root%/*}"

@@ -61,6 +61,7 @@ mod tests {
             ufw: false,
             selinux: false,
             holds_replay: false,
+            standing: crate::cluster::Standing::default(),
             postgresql: crate::cluster::InstalledServers::default(),
             network_file: None,
             packages: BTreeMap::new(),

@@ -130,6 +130,14 @@ impl Cluster {
         rules
     }
 
+    /// Returns the rules that reject every client, while the cluster's own roles keep their logins.
+    pub fn closing_hba_rules(&self) -> Vec<HbaRule> {
+        let mut rules = self.hba_rules();
+        rules.truncate(self.own_hba_rules().len());
+        rules.extend([rule("local", "all", "all", None, "reject"), rule("host", "all", "all", Some("all"), "reject")]);
+        rules
+    }
+
     /// Returns the rules that come before those of the inventory.
     fn own_hba_rules(&self) -> Vec<HbaRule> {
         let mut rules = vec![

@@ -62,6 +62,8 @@ struct Configuration<'a> {
     replicatefrom: Option<&'a NodeName>,
     /// The delay in seconds.
     delay: Option<u32>,
+    os_change: Option<String>,
+    indexed_with: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -106,11 +108,23 @@ pub fn reconfigure(desired: &mut Desired, inputs: Inputs, templates: &Templates)
     Ok(())
 }
 
+/// Returns the section `tags` of a node's `patroni.yml`.
+///
+/// # Errors
+/// [`RenderError`].
+pub fn tags_section(inputs: Inputs, templates: &Templates, node: &NodeName) -> Result<String, RenderError> {
+    let file = configuration(&inputs.node(node)?, templates, "")?;
+    let mut lines = file.content.expose().split_inclusive('\n').skip_while(|line| !line.starts_with("tags:"));
+    let first = lines.next();
+    Ok(first.into_iter().chain(lines.take_while(|line| line.starts_with([' ', '\n']))).collect())
+}
+
 pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &str) -> Result<File, RenderError> {
     let inputs = node.inputs;
     let cluster = inputs.cluster;
     let at = |endpoint| cluster.address(endpoint, node.node);
-    let tags = &node.node.tags;
+    let standing = &node.facts.standing;
+    let tags = &standing.applied_to(&node.node.tags);
     let api_protection = ApiProtection::of(node.version(Daemon::Patroni));
     let context = Configuration {
         cluster: cluster.name.as_str(),
@@ -169,6 +183,8 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
         sync_priority: tags.sync_priority,
         replicatefrom: tags.replicatefrom.as_ref(),
         delay: node.node.delay,
+        os_change: standing.duty_tag(),
+        indexed_with: standing.indexed_with.as_ref().map(ToString::to_string),
     };
     let text = templates.render("patroni/patroni.yml", &context)? + section;
     super::tags::check(node, &text)?;

@@ -29,6 +29,7 @@ mod unexpected_settings;
 mod view;
 
 pub use api_guard::API_TIMEOUTS_SINCE;
+pub use configuration::tags_section;
 pub use configuration::{bootstrap_file, reconfigure};
 pub use delayed::{DELAY, HELD_DELAY};
 pub use gates::{HAS_SETTINGS, LEADS, OF_REPLICAS, all_well};
@@ -38,6 +39,7 @@ pub use rejoin::{LAG, REJOIN, lagging};
 pub use scripts::{RUNTIME, SENDER_TIMEOUT, has_short_replication_timeout, restore_command};
 pub use settings::{dcs, same, shows_what_it_demands};
 pub use slots::ignored_slots;
+pub use state::standing;
 pub use storage::STORAGE_DROP_IN;
 pub use unexpected_settings::unexpected;
 

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::own::LocalStatus;
 use super::view::{fresh_view, leader, view};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Os, Standing};
 use crate::health::{Answers, ClusterState, Probe, QueryResult, Role, WalPosition, is_standby_cluster};
 
 /// Fills in who leads, who follows, and whether the cluster is paused.
@@ -19,6 +19,11 @@ pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state
     cluster_state.blocked_apis = blocked.map(|(name, _)| (*name).clone()).collect();
     let held = answers.iter().filter(|(_, probe)| probe.replay_hold.is_some());
     cluster_state.replay_holds = held.map(|(name, _)| (*name).clone()).collect();
+    for (name, probe) in answers {
+        let releases = &mut cluster_state.releases;
+        releases.systems.extend(probe.os_release.ok().and_then(Os::of).map(|os| ((*name).clone(), os)));
+        releases.running.extend(standing(probe).map(|standing| ((*name).clone(), standing)));
+    }
     let rewinding = answers.iter().filter(|(_, probe)| probe.rejoin.ok().is_some_and(|rejoin| rejoin.rewinding));
     cluster_state.rewinding = rewinding.map(|(name, _)| (*name).clone()).collect();
     for (name, own) in answers.iter().filter_map(|(name, probe)| Some((*name, super::own(probe)?))) {
@@ -78,6 +83,13 @@ pub(super) fn fill_state(cluster: &Cluster, answers: &Answers<'_>, cluster_state
             cluster.database_nodes().map(|node| &node.name).filter(|name| leader.is_none_or(|one| one == *name));
         cluster_state.unreachable_primaries = possible.filter(|name| !answers.contains_key(name)).cloned().collect();
     }
+}
+
+/// Returns the standing with which a node's Patroni is running, if it responds.
+pub fn standing(probe: &Probe) -> Option<Standing> {
+    let status = &probe.patroni.ok()?.body;
+    let tag = |name: &str| status.get("tags")?.get(name)?.as_str();
+    status.get("state").map(|_| Standing::of_tags(tag(Standing::DUTY_TAG), tag(Standing::LIBRARIES_TAG)))
 }
 
 /// Returns whether Patroni reports that a direct replica streams, while the query for its sender has failed. Patroni keeps its own

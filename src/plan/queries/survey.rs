@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use super::sections::{self, Section};
-use crate::cluster::{Cluster, Daemon, InstalledServers, Node, NodeRole, Os, OsFamily, Version};
+use crate::cluster::{Cluster, Daemon, InstalledServers, Node, NodeRole, Os, Standing, Version};
 use crate::component;
 use crate::health::{AddressFault, Disk, FileFault, Firewalls, Kernel, Listener, Survey};
 use crate::platform;
@@ -43,8 +43,9 @@ impl Survey {
         let sections = sections::parse(answer)?;
         let text = |name: &str| sections.get(name).map_or("", |section| section.text.as_str());
         let release = assignments(text("os"));
+        let tag = |name: &str| sections.get(&format!("{name}:")).map(|tag| tag.text.trim_matches(['\'', '"']));
         Some(Self {
-            os: os(&release),
+            os: Os::of(&release),
             os_name: release.get("PRETTY_NAME").cloned().unwrap_or_else(|| "unknown".to_owned()),
             machine: text("machine").to_owned(),
             memory_bytes: memory(text("memory"), text("memory_limit")),
@@ -91,6 +92,8 @@ impl Survey {
             selinux: matches!(text("selinux"), "Enforcing" | "Permissive"),
             rpm_keys: sections.get("rpm_keys").map(|keys| keys.text.clone()),
             holds_replay: text("replay-hold") == "yes",
+            standing: Standing::of_tags(tag(Standing::DUTY_TAG), tag(Standing::LIBRARIES_TAG)),
+            built_on: text("built").rsplit_once('-').map(|(release, _architecture)| release.to_owned()),
             archive: text("apt").lines().find_map(archive),
             network_files: text("addresses").lines().filter_map(|line| network_file(line, &text)).collect(),
             packages: text("versions").lines().filter_map(installed).collect(),
@@ -144,20 +147,6 @@ fn assignments(text: &str) -> BTreeMap<String, String> {
         .filter_map(|line| line.split_once('='))
         .map(|(key, value)| (key.to_owned(), value.trim_matches('"').to_owned()))
         .collect()
-}
-
-fn os(release: &BTreeMap<String, String>) -> Option<Os> {
-    let id = release.get("ID")?.clone();
-    let like = release.get("ID_LIKE").map_or("", String::as_str);
-    let is = |names: &[&str]| names.iter().any(|name| id == *name || like.split(' ').any(|word| word == *name));
-    let family = if is(&["debian", "ubuntu"]) {
-        OsFamily::Debian
-    } else if is(&["rhel", "centos", "fedora"]) {
-        OsFamily::Rhel
-    } else {
-        return None;
-    };
-    Some(Os { family, id, version: Version::parse(release.get("VERSION_ID")?).ok()? })
 }
 
 /// `firewalld 1.3.4`, `runtime`, `ufw`, each in a line of its own.

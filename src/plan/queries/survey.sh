@@ -204,13 +204,22 @@ if [ -z "$owners" ]; then
 fi
 say pythons "$pythons"
 # The servers that are installed, and the programs that the cluster has used. The system's repositories may no longer offer them.
-servers='' programs=''
+servers='' programs='' python=''
 for path in /usr/lib/postgresql/[1-9][0-9]/bin/postgres /usr/pgsql-[1-9][0-9]/bin/postgres; do
     [ ! -e "$path" ] || servers="$servers $path"
 done
 say servers "$servers"
-{ read -r _ programs </var/lib/quorate/probing; } 2>/dev/null
+{ read -r python programs </var/lib/quorate/probing; } 2>/dev/null
 say programs "$programs"
+# The system that Patroni was built for. `former-build` keeps it from a new build until the end of that run.
+built=
+{ read -r built </var/lib/quorate/former-build || read -r built <"${python%/bin/*}/.quorate-build"; } 2>/dev/null
+say built "$built"
+{
+    while read -r tag value; do
+        case $tag in os_change: | indexed_with:) say "$tag" "$value" ;; esac
+    done </etc/patroni/patroni.yml
+} 2>/dev/null
 section firewall firewall
 [ ! -e /var/lib/quorate/replay-hold ] || say replay-hold yes
 # Its own tool, or the kernel's word where that is not installed.

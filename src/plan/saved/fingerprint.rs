@@ -213,6 +213,8 @@ fn members(state: &ClusterState) -> Value {
         migration: _,
         // This follows from the inventory.
         without_database: _,
+        // The standings show in the target state.
+        releases: _,
     } = state;
     // Likewise, the ignored fields are in `observed`, or affect only the actions.
     let Voters {

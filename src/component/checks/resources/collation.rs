@@ -1,14 +1,15 @@
 //! The finding about collation versions. An index on text is valid only for the sort order with which it was built.
 
 use super::Server;
-use crate::cluster::NodeName;
+use crate::cluster::{Libraries, NodeName};
 use crate::health::{COLLATION, ClusterState, CollationVersion, Database, DatabaseLocale, Finding};
 use crate::message::{Message, msg, plural};
 
 /// The number of databases and collations that one finding names.
 const NAMED: usize = 3;
 
-pub(super) fn findings(primary: Server<'_>, replicas: &[Server<'_>]) -> Vec<Finding> {
+/// `indexed_with` are the libraries of an earlier release. PostgreSQL records no version for the character classes of `C.UTF-8`.
+pub(super) fn findings(primary: Server<'_>, replicas: &[Server<'_>], indexed_with: Option<&Libraries>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for replica in replicas {
         findings.extend(difference(primary, *replica).map(|text| {
@@ -19,13 +20,17 @@ pub(super) fn findings(primary: Server<'_>, replicas: &[Server<'_>]) -> Vec<Find
         }));
     }
     let mut stale = mismatches(primary);
+    if let Some(former) = indexed_with.filter(|_| stale.is_empty()) {
+        let (release, node) = (&former.release, primary.node);
+        stale.push(msg!("they were built on {release}, and {node} has other rules for text"));
+    }
     if !stale.is_empty() {
         let more = stale.len().saturating_sub(NAMED);
         stale.truncate(NAMED);
         stale.extend((more > 0).then(|| plural!(more, "{count} more version differs", "{count} more versions differ")));
         let text = msg!("indexes on text columns may be corrupt: {mismatches}", mismatches = Message::clauses(stale));
         findings.push(Finding::degraded(COLLATION, "cluster", text).remedy(msg!(
-            "Run `REINDEX DATABASE` in each affected database. Then record the new version with `ALTER DATABASE … REFRESH COLLATION VERSION` or `ALTER COLLATION … REFRESH VERSION`."
+            "Run `quorate os crossover`, which rebuilds the affected indexes while clients wait. With two sites, run `REINDEX DATABASE` in each affected database instead. Then record the new version with `ALTER DATABASE … REFRESH COLLATION VERSION` or `ALTER COLLATION … REFRESH VERSION`."
         )));
     }
     if findings.is_empty() && primary.resources.stale_databases.is_some() {

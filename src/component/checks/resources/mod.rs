@@ -9,8 +9,8 @@ pub use collation::{collation_refusal, collation_refusal_between, stale_collatio
 pub(in crate::component) use connections::findings as connection_limits;
 pub use disks::wal_disks;
 
-use crate::cluster::{NodeName, NodeRole};
-use crate::component::{ClearedBy, FindingKind};
+use crate::cluster::{Duty, NodeName, NodeRole};
+use crate::component::{ClearedBy, FindingKind, patroni};
 use crate::health::{COLLATION, CONNECTIONS, Database, Evidence, Finding, Resources, WAL_DISK, WRAPAROUND};
 
 pub(super) const KINDS: &[FindingKind] = &[
@@ -45,7 +45,14 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(primary.map(|primary| wraparound::finding(primary, &replicas)));
     findings.extend(disks::findings(evidence.leader, &answers));
-    findings.extend(primary.into_iter().flat_map(|primary| collation::findings(primary, &replicas)));
+    // A restricted replica is expected to sort differently.
+    let standing = |server: &Server<'_>| answers.get(server.node).and_then(|probe| patroni::standing(probe));
+    let has_clients = |server: &Server<'_>| standing(server).is_none_or(|standing| standing.duty == Duty::Full);
+    let serving: Vec<Server<'_>> = replicas.into_iter().filter(has_clients).collect();
+    if let Some(primary) = primary {
+        let indexed_with = standing(&primary).and_then(|standing| standing.indexed_with);
+        findings.extend(collation::findings(primary, &serving, indexed_with.as_ref()));
+    }
     findings
 }
 
