@@ -22,6 +22,7 @@ words! {
         Rejoin = "site rejoin",
         Cutover = "migrate cutover",
         Adoption = "adopt",
+        Crossover = "os crossover",
     }
 }
 
@@ -132,7 +133,13 @@ impl UnfinishedWorkflow {
                 cluster.site.is_some()
             }
             Some(WorkflowKind::Cutover) => cluster.migrate.is_some(),
-            Some(WorkflowKind::Restore | WorkflowKind::Reboot | WorkflowKind::Upgrade | WorkflowKind::Adoption)
+            Some(
+                WorkflowKind::Restore
+                | WorkflowKind::Reboot
+                | WorkflowKind::Upgrade
+                | WorkflowKind::Adoption
+                | WorkflowKind::Crossover,
+            )
             | None => true,
         }
     }
@@ -167,6 +174,12 @@ impl UnfinishedWorkflow {
             return msg!(
                 "`quorate adopt` has not finished (stage: {stage}), so automatic failover may be off",
                 stage = self.record.stage
+            );
+        }
+        if self.kind() == Some(WorkflowKind::Crossover) {
+            let stage = &self.record.stage;
+            return msg!(
+                "`quorate os crossover` has not finished (stage: {stage}), so clients and jobs may be blocked"
             );
         }
         if self.awaits_finish() {

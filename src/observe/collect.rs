@@ -12,7 +12,7 @@ use super::observation::evaluate;
 use super::probe::{self, Depth};
 use super::surveys::ask_first;
 use super::{Events, Observation, ObserveError, RunContext, archive_mode, damage, logins, renewal, startup};
-use crate::cluster::{Cluster, Daemon, Facts, NodeName, NodeRole, Renewal};
+use crate::cluster::{Cluster, Daemon, Facts, NodeName, NodeRole, Renewal, Standing};
 use crate::component::{self, Desired, DesiredNode, Inputs, postgresql, rules};
 use crate::health::{Finding, Level, Probes, QueryResult, Scope, Unit};
 use crate::host::{Command, Fleet, HostError, Output, split_answers};
@@ -171,6 +171,11 @@ pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Findi
         let remedy = msg!("Run `ip -br addr` on the node to check its network interfaces.");
         if lost { finding.remedy(remedy) } else { finding }
     }));
+    let state = &observation.cluster_state;
+    if checks.mixed().is_empty() {
+        let mixed = || state.releases.are_mixed().then(|| plan::admission::mixed_releases(&state.releases));
+        findings.extend(plan::releases::restriction_warning(context.cluster, state).or_else(mixed));
+    }
     // Not for the gates of a run, nor for its end: an old version that was asked for is no reason to hold a change up.
     findings.extend(plan::bad_versions_running(context.cluster, &observation.hosts, &observation.cluster_state));
     findings.extend(plan::unmaintained_server(context.cluster, &observation.hosts));
@@ -252,6 +257,7 @@ async fn observe_hosts(
         Box::pin(super::site::before_installation(context.cluster, &hosts)).await.or(cluster_state.sites);
     cluster_state.migration =
         Box::pin(super::source::before_installation(context.cluster, fleet, &hosts)).await.map(Box::new);
+    Box::pin(super::releases::decide(context, fleet, events, &mut hosts, &mut cluster_state, &mut desired)).await?;
     archive_mode::keep(context, &hosts, &cluster_state, &mut desired)?;
     // Some parameters follow the smallest host, which may be the absent one: they stay as they are.
     desired.dcs = match plan::applied(&hosts) {
@@ -288,9 +294,9 @@ pub(super) fn wanted(
     mut facts: BTreeMap<NodeName, Facts>,
     hosts: &mut Hosts,
 ) -> Result<Desired, ObserveError> {
-    // Only the database nodes must share an OS release, so one of them is the model.
+    // Only the database nodes must share a system, so one of them is the model.
     let like = facts.iter().min_by_key(|(name, _)| !context.cluster.has_role(name, NodeRole::Database));
-    if let Some(like) = like.map(|(_, facts)| facts.clone()) {
+    if let Some(like) = like.map(|(_, facts)| Facts { standing: Standing::default(), ..facts.clone() }) {
         for node in &context.cluster.nodes {
             facts.entry(node.name.clone()).or_insert_with(|| like.clone());
         }

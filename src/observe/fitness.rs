@@ -66,16 +66,16 @@ pub(super) fn older_template(desired: &Desired) -> Option<Refusal> {
         .or_else(|| refusal(&component::patroni::shows_what_it_demands, rules::CLIENTS, rules::OLDER_LOGINS))
 }
 
-/// Returns the facts of the suitable hosts. If the database nodes run different systems, only those with the most common one count.
+/// Returns the facts of the suitable hosts. If the database nodes run systems that cannot be mixed, only those with the most common one count.
 pub(super) fn facts_of_the_fit(
     context: &RunContext<'_>,
     hosts: &Hosts,
 ) -> Result<BTreeMap<NodeName, Facts>, ObserveError> {
     let mut systems: BTreeMap<String, BTreeMap<NodeName, Facts>> = BTreeMap::new();
-    let mut fit = BTreeMap::new();
+    let (mut fit, is_refused) = (BTreeMap::new(), !by_what_they_are(context, hosts).mixed().is_empty());
     for (name, facts) in each_facts(context, hosts) {
         let Ok(facts) = facts else { continue };
-        if context.cluster.has_role(&name, NodeRole::Database) {
+        if is_refused && context.cluster.has_role(&name, NodeRole::Database) {
             systems.entry(system(&facts.os, facts.arch)).or_default().insert(name, facts);
         } else {
             fit.insert(name, facts);

@@ -25,6 +25,7 @@ mod pace;
 pub(crate) mod probe;
 pub mod psql;
 mod release;
+pub(crate) mod releases;
 mod removal_view;
 mod renewal;
 mod retained;

@@ -133,6 +133,9 @@ impl Observation {
     /// Returns the warnings of the admission table for the plan.
     pub fn warnings(&self, context: &RunContext<'_>) -> Vec<Finding> {
         let mut warnings = self.checks(context).admission(self.command).warnings;
+        if self.command == Command::Apply {
+            warnings.extend(plan::releases::restriction_warning(context.cluster, &self.cluster_state));
+        }
         if matches!(self.command, Command::Apply | Command::MinorUpgrade) {
             warnings.extend(plan::untested_versions(context.cluster, &self.desired, &self.hosts));
         }

@@ -281,7 +281,8 @@ fn texts<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<Reason> {
 /// `failover_priority`, and else the first of the inventory.
 pub fn candidate<'a>(cluster: &'a Cluster, cluster_state: &ClusterState, leader: &NodeName) -> Option<&'a NodeName> {
     let fit = |set: &BTreeSet<NodeName>| {
-        let fits = |node: &&Node| node.name != *leader && !node.tags.nofailover && set.contains(&node.name);
+        let may_lead = |node: &Node| !node.tags.nofailover && !cluster_state.releases.restricts(&node.name);
+        let fits = |node: &&Node| node.name != *leader && may_lead(node) && set.contains(&node.name);
         let behind = |node: &Node| cluster_state.lag.get(&node.name).copied().unwrap_or(u64::MAX) >> 24;
         let is_unfit = |node: &Node| {
             !super::promotion_refusals(cluster_state, &node.name).is_empty()

@@ -36,6 +36,7 @@ mod reason;
 mod reboot;
 mod recovery;
 mod refusal;
+pub mod releases;
 mod removal;
 mod retired;
 mod routes;

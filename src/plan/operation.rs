@@ -221,6 +221,9 @@ impl Operation {
         if let Some(switchover) = actions.iter().find_map(Action::switchover) {
             let to = switchover.to.as_ref().or_else(|| super::candidate(cluster, cluster_state, leader));
             match to.map(|to| (to, candidate(cluster, cluster_state, leader, to))) {
+                None if cluster_state.streaming.iter().any(|node| cluster_state.releases.restricts(node)) => {
+                    refusals.push(no_candidate(leader).remedy(guards::RESTRICTED.to_message()));
+                }
                 None => refusals.push(no_candidate(leader)),
                 Some((_, Some(refusal))) => refusals.push(refusal),
                 Some((to, None)) => refusals.extend(not_ready(cluster, cluster_state, leader, to)),
@@ -302,7 +305,8 @@ fn failover(cluster: &Cluster, state: &ClusterState, node: &NodeName) -> Option<
     let slots = Message::list(logical.map(|slot| Message::verbatim(&slot.name)));
     let at_risk = (!slots.is_empty())
         .then(|| msg!("the clients of these logical slots can be ahead of {node}, and then skip changes: {slots}"));
-    Some(action.effect(Message::clauses(std::iter::once(effect).chain(missed).chain(at_risk))))
+    let indexes = super::releases::indexes_at_risk(state, node);
+    Some(action.effect(Message::clauses(std::iter::once(effect).chain(missed).chain(at_risk).chain(indexes))))
 }
 
 fn restore(cluster: &Cluster, leader: &NodeName, moment: &str) -> Action {

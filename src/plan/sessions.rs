@@ -3,7 +3,7 @@
 //! HAProxy applies a route only to new connections, and keeps readers on a server that is marked as down.
 
 use super::{Action, ActionKind, Impact, Origin, PlanInputs};
-use crate::cluster::{ClientRoute, ComponentName, Node, PoolMode, Readers};
+use crate::cluster::{ClientRoute, ComponentName, Node, PoolMode, Readers, Standing};
 use crate::component::haproxy;
 use crate::message::{Message, msg};
 
@@ -28,7 +28,9 @@ fn closing(situation: PlanInputs<'_>, planned: &[Action], node: &Node) -> Option
             state.read_servers.iter().filter(|one| one.backend == route.section && one.server == name.as_str());
         if servers.clone().any(|one| one.is_up) { origin.is_some() } else { servers.any(|one| one.sessions > 0) }
     };
-    let has_left = |route: &ClientRoute<'_>| !route.admits(node) || lacks_new_role(situation, route, node);
+    let is_restricted = state.releases.decided.get(name).is_some_and(Standing::is_restricted);
+    let has_left =
+        |route: &ClientRoute<'_>| is_restricted || !route.admits(node) || lacks_new_role(situation, route, node);
     let left: Vec<ClientRoute<'_>> = cluster.read_routes().filter(has_left).filter(may_have_sessions).collect();
     // The delay has no effect on the leader.
     let is_delayed = node.delay.is_some() && state.leader.as_ref().is_some_and(|leader| leader != name);
@@ -44,7 +46,11 @@ fn closing(situation: PlanInputs<'_>, planned: &[Action], node: &Node) -> Option
         )
     } else {
         (
-            msg!("the inventory takes the node out of port {ports}"),
+            if is_restricted {
+                msg!("a change of release takes the node out of port {ports}")
+            } else {
+                msg!("the inventory takes the node out of port {ports}")
+            },
             msg!("the sessions on this node through port {ports} are terminated and must reconnect"),
         )
     };

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate::cluster::{Cluster, NodeName};
-use quorate::health::{ClusterState, Level, SiteRole, SiteState, Sites, StoredWorkflow, UnfinishedWorkflow};
+use quorate::cluster::{Os, OsFamily, Version, Cluster, NodeName};
+use quorate::health::{Releases, ClusterState, Level, SiteRole, SiteState, Sites, StoredWorkflow, UnfinishedWorkflow};
 use quorate::plan::admission::{Command, Condition, Conditions, Decision, decide};
 use quorate::plan::{Operation, Plan, Preflight};
 use serde_json::json;
@@ -83,6 +83,13 @@ fn example(condition: Condition) -> Example {
         Condition::Cutover => unfinished(migrating(), "migrate cutover", "switch"),
         Condition::Adoption => unfinished(cluster(3), "adopt", "etcd"),
         Condition::AdoptionAwaitsFinish => unfinished(cluster(3), "adopt", "await-finish"),
+        Condition::Crossover => unfinished(cluster(3), "os crossover", "hold-work"),
+        Condition::MixedReleases => {
+            let debian = |major| Os { family: OsFamily::Debian, id: "debian".to_owned(), version: Version::new(major, 0, 0) };
+            let systems = [(name("db01"), debian(12)), (name("db02"), debian(13))].into();
+            let releases = Releases { systems, ..Releases::default() };
+            (cluster(3), ClusterState { releases, ..plain.clone() }, "os.mixed", "quorate os prepare")
+        }
         Condition::NewerRelease => (cluster(3), recorded(2, "other", "x"), "change.workflow", "Use that release"),
     };
     Example { cluster, state, candidate: (condition == Condition::HeldCandidate).then(|| name("db03")), id, hint }
@@ -160,7 +167,7 @@ fn admitted_commands_lead_from_every_condition_to_a_plain_cluster() {
     let conditions =
         Condition::ALL.into_iter().filter(|one| ![Condition::UndeclaredStandby, Condition::NewerRelease].contains(one));
     let is_workflow =
-        |one: &Condition| (Condition::Restore..=Condition::Cutover).contains(one) || *one >= Condition::Adoption;
+        |one: &Condition| (Condition::Restore..=Condition::Cutover).contains(one) || (*one >= Condition::Adoption && *one != Condition::MixedReleases);
     let is_upgrade = |condition: &Condition| [Condition::Upgrade, Condition::UpgradeAwaitsFinish].contains(condition);
     let conditions: Vec<_> = conditions.map(|condition| example(condition).conditions().present).collect();
     for first in &conditions {

@@ -6,7 +6,10 @@ use super::{Command, Condition, Decision, decide};
 use crate::cluster::{Cluster, Node, NodeName};
 use crate::component::checks::site::conflict;
 use crate::component::pgbackrest::FINISH_RESTORE;
-use crate::health::{ClusterState, Finding, Level, SiteRole, UnfinishedWorkflow, WorkflowKind, is_standby_cluster};
+use crate::health::{
+    ClusterState, Finding, Level, MIXED_SYSTEMS, NodeRelease, Releases, SiteRole, UnfinishedWorkflow, WorkflowKind,
+    is_standby_cluster,
+};
 use crate::message::{Message, ToMessage, msg};
 
 const WORKFLOW: &str = "change.workflow";
@@ -50,6 +53,7 @@ impl Condition {
             Some(WorkflowKind::Cutover) => Self::Cutover,
             Some(WorkflowKind::Adoption) if workflow.is_adopted() => Self::AdoptionAwaitsFinish,
             Some(WorkflowKind::Adoption) => Self::Adoption,
+            Some(WorkflowKind::Crossover) => Self::Crossover,
             None => Self::NewerRelease,
         }
     }
@@ -92,6 +96,7 @@ impl<'a> Conditions<'a> {
             (Condition::CascadingReplica, cascading(cluster).is_some()),
             (Condition::Maintenance, state.paused),
             (Condition::StoppedForRestore, !state.held.is_empty()),
+            (Condition::MixedReleases, state.releases.are_mixed()),
             (Condition::HeldReplica, !state.replay_holds.is_empty()),
             (Condition::HeldReplicaAffected, state.replay_holds.iter().any(has_lost_delay)),
         ];
@@ -211,7 +216,9 @@ impl<'a> Conditions<'a> {
                     msg!("When you have extracted the data, run `quorate extract --release {node}`."),
                 )
             }
+            Condition::MixedReleases => return Some(mixed_releases(&self.state.releases)),
             Condition::Restore
+            | Condition::Crossover
             | Condition::Reboot
             | Condition::Upgrade
             | Condition::UpgradeAwaitsFinish
@@ -226,6 +233,14 @@ impl<'a> Conditions<'a> {
         };
         Some(Finding::down(id, "cluster", text).remedy(hint))
     }
+}
+
+/// Describes a cluster with two releases, and the way to one.
+pub fn mixed_releases(releases: &Releases) -> Finding {
+    let text = msg!("the database nodes run two releases: {nodes}", nodes = NodeRelease::describe(&releases.rows()));
+    Finding::degraded(MIXED_SYSTEMS, "cluster", text).remedy(msg!(
+        "Bring all database nodes to one release: run `quorate os prepare NODE` for the next one, upgrade its host, and run `quorate apply`. Or remove the nodes with the old release."
+    ))
 }
 
 /// Describes the effect of a major upgrade or of a restore on a delayed or cascading replica.

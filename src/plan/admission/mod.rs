@@ -4,7 +4,7 @@
 
 mod conditions;
 
-pub use conditions::{Admission, Conditions};
+pub use conditions::{Admission, Conditions, mixed_releases};
 
 use crate::cluster::words;
 
@@ -51,6 +51,11 @@ words! {
         Adopt = "adopt",
         FinishAdoption = "adopt --finish",
         UndoAdoption = "adopt --undo",
+        PrepareHost = "os prepare",
+        CancelPreparation = "os prepare --cancel",
+        Crossover = "os crossover",
+        RehearseCrossover = "os crossover --rehearse",
+        CancelCrossover = "os crossover --cancel",
         Destroy = "destroy",
     }
 }
@@ -86,6 +91,8 @@ words! {
         HeldReplicaAffected = "The command would replace or remove a held replica, or end its delay",
         Adoption = "An adoption is unfinished",
         AdoptionAwaitsFinish = "An adoption waits for `--finish`",
+        MixedReleases = "The database nodes run two releases of the operating system",
+        Crossover = "A crossover is unfinished",
     }
 }
 
@@ -114,43 +121,49 @@ pub const fn decide(command: Command, condition: Condition) -> Decision {
         //                           |  |  |  UnknownRole     |  CascadingReplica  |  |  UpgradeAwaitsFinish   |  |    |  HeldReplicaAffected
         //                           |  |  |  |    |  |  |    |  |  Maintenance |  |  |  |     |  |  |  Cutover|  |    |  |    Adoption
         //                           |  |  |  |    |  |  |    |  |  |  StoppedForRestore |     |  |  |  |      |  |    |  |    |  AdoptionAwaitsFinish
-        //                           |  |  |  |    |  |  |    |  |  |  |  HeldCandidate  |     |  |  |  |      |  |    |  |    |  |
-        Command::Apply           => [E, o, W, E,   E, o, R,   E, E, R, R, o,    W, W, R, R,    W, W, W, W,     W, o,   o, R,   R, R],
-        Command::Switchover      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, R,   R, W],
-        Command::Failover        => [o, o, R, R,   o, o, o,   o, o, o, W, R,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, W],
-        Command::Restart         => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, R],
-        Command::MinorUpgrade    => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, R],
-        Command::Reboot          => [o, o, R, o,   o, o, o,   o, o, R, W, o,    R, E, R, R,    R, W, W, W,     R, o,   o, o,   R, R],
-        Command::CancelReboot    => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, E, o, o,    o, o, o, o,     R, o,   o, o,   o, o],
-        Command::Pause           => [o, o, R, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, W],
-        Command::Resume          => [o, o, o, o,   o, o, o,   o, o, E, o, o,    o, o, R, o,    o, o, o, o,     W, o,   o, o,   R, W],
-        Command::ReconnectPools  => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, o, o,    o, o, o, o,     W, o,   o, o,   o, o],
-        Command::Reinit          => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R,   o, R,   R, W],
-        Command::RemoveNode      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R,   o, R,   R, R],
-        Command::RecoverEtcd     => [o, o, W, E,   o, o, o,   o, o, o, W, o,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, R],
-        Command::Drill           => [o, R, R, R,   o, R, o,   o, o, R, W, o,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, R],
-        Command::Backup          => [o, R, R, W,   o, R, o,   o, o, o, W, o,    W, o, o, o,    W, W, W, W,     W, o,   o, o,   R, R],
-        Command::ExpireBackups   => [o, R, R, W,   o, R, o,   o, o, o, R, o,    R, o, R, W,    W, W, W, W,     R, o,   o, o,   R, R],
-        Command::Restore         => [o, R, R, R,   o, R, o,   W, o, R, R, o,    E, R, R, R,    R, W, W, W,     R, o,   R, o,   R, R],
-        Command::RestoreInPlace  => [o, R, R, R,   o, R, o,   W, o, R, E, o,    E, R, R, R,    R, W, W, W,     R, o,   R, o,   R, R],
-        Command::RehearseRestore => [o, o, o, o,   o, o, o,   o, o, o, R, o,    o, o, o, o,    o, o, o, o,     W, o,   o, o,   R, R],
-        Command::CancelRestore   => [o, o, o, o,   o, o, o,   o, o, o, E, E,    E, o, o, o,    o, o, o, o,     R, o,   o, o,   o, o],
-        Command::ForgetRestore   => [o, o, o, o,   o, o, o,   o, o, o, o, o,    E, o, o, o,    o, o, o, o,     R, o,   o, o,   o, o],
-        Command::Extract         => [o, o, o, o,   o, o, o,   o, o, o, R, o,    W, o, R, o,    o, o, o, o,     W, o,   o, o,   R, R],
-        Command::ExtractInto     => [o, R, R, R,   o, R, R,   o, o, o, R, o,    W, W, R, W,    R, W, R, W,     W, o,   o, o,   R, R],
-        Command::ReleaseReplica  => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, o, o,    o, o, o, o,     W, o,   E, E,   o, o],
-        Command::MajorUpgrade    => [R, o, o, o,   R, o, o,   R, R, R, W, o,    R, R, E, E,    R, W, W, W,     R, o,   R, o,   R, R],
-        Command::RehearseUpgrade => [o, o, o, o,   o, o, o,   o, o, R, W, o,    W, W, W, R,    W, W, W, W,     W, o,   o, o,   R, R],
-        Command::FinishUpgrade   => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o,   o, o,   R, R],
-        Command::UndoUpgrade     => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o,   o, o,   R, R],
-        Command::SiteSwitchover  => [o, E, R, R,   o, o, o,   o, o, W, W, o,    R, R, R, R,    E, E, E, W,     R, E,   o, o,   R, R],
-        Command::SitePromote     => [o, E, E, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E,   o, o,   R, R],
-        Command::SiteRejoin      => [o, o, E, E,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E,   o, o,   R, R],
-        Command::Cutover         => [o, o, o, o,   o, E, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, E,     W, o,   o, o,   R, R],
-        Command::Adopt           => [R, o, o, o,   R, o, R,   o, o, o, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   E, E],
-        Command::FinishAdoption  => [R, o, o, o,   R, o, R,   o, o, R, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   R, E],
-        Command::UndoAdoption    => [o, o, o, o,   o, o, o,   o, o, o, o, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   E, E],
-        Command::Destroy         => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, W, W,    o, o, o, o,     W, o,   W, o,   R, R],
+        //                           |  |  |  |    |  |  |    |  |  |  |  HeldCandidate  |     |  |  |  |      |  |    |  |    |  |    MixedReleases
+        //                           |  |  |  |    |  |  |    |  |  |  |  |     |  |  |  |     |  |  |  |      |  |    |  |    |  |    |  Crossover
+        Command::Apply           => [E, o, W, E,   E, o, R,   E, E, R, R, o,    W, W, R, R,    W, W, W, W,     W, o,   o, R,   R, R,   E, R],
+        Command::Switchover      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, R,   R, W,   o, R],
+        Command::Failover        => [o, o, R, R,   o, o, o,   o, o, o, W, R,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, W,   o, W],
+        Command::Restart         => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, R,   o, R],
+        Command::MinorUpgrade    => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, R,   W, R],
+        Command::Reboot          => [o, o, R, o,   o, o, o,   o, o, R, W, o,    R, E, R, R,    R, W, W, W,     R, o,   o, o,   R, R,   o, R],
+        Command::CancelReboot    => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, E, o, o,    o, o, o, o,     R, o,   o, o,   o, o,   o, o],
+        Command::Pause           => [o, o, R, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, W,   o, W],
+        Command::Resume          => [o, o, o, o,   o, o, o,   o, o, E, o, o,    o, o, R, o,    o, o, o, o,     W, o,   o, o,   R, W,   o, o],
+        Command::ReconnectPools  => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, o, o,    o, o, o, o,     W, o,   o, o,   o, o,   o, o],
+        Command::Reinit          => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R,   o, R,   R, W,   o, W],
+        Command::RemoveNode      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R,   o, R,   R, R,   o, W],
+        Command::RecoverEtcd     => [o, o, W, E,   o, o, o,   o, o, o, W, o,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, R,   o, W],
+        Command::Drill           => [o, R, R, R,   o, R, o,   o, o, R, W, o,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, R,   R, R],
+        Command::Backup          => [o, R, R, W,   o, R, o,   o, o, o, W, o,    W, o, o, o,    W, W, W, W,     W, o,   o, o,   R, R,   o, W],
+        Command::ExpireBackups   => [o, R, R, W,   o, R, o,   o, o, o, R, o,    R, o, R, W,    W, W, W, W,     R, o,   o, o,   R, R,   o, o],
+        Command::Restore         => [o, R, R, R,   o, R, o,   W, o, R, R, o,    E, R, R, R,    R, W, W, W,     R, o,   R, o,   R, R,   W, R],
+        Command::RestoreInPlace  => [o, R, R, R,   o, R, o,   W, o, R, E, o,    E, R, R, R,    R, W, W, W,     R, o,   R, o,   R, R,   W, R],
+        Command::RehearseRestore => [o, o, o, o,   o, o, o,   o, o, o, R, o,    o, o, o, o,    o, o, o, o,     W, o,   o, o,   R, R,   o, o],
+        Command::CancelRestore   => [o, o, o, o,   o, o, o,   o, o, o, E, E,    E, o, o, o,    o, o, o, o,     R, o,   o, o,   o, o,   o, o],
+        Command::ForgetRestore   => [o, o, o, o,   o, o, o,   o, o, o, o, o,    E, o, o, o,    o, o, o, o,     R, o,   o, o,   o, o,   o, o],
+        Command::Extract         => [o, o, o, o,   o, o, o,   o, o, o, R, o,    W, o, R, o,    o, o, o, o,     W, o,   o, o,   R, R,   o, o],
+        Command::ExtractInto     => [o, R, R, R,   o, R, R,   o, o, o, R, o,    W, W, R, W,    R, W, R, W,     W, o,   o, o,   R, R,   o, R],
+        Command::ReleaseReplica  => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, o, o,    o, o, o, o,     W, o,   E, E,   o, o,   o, o],
+        Command::MajorUpgrade    => [R, o, o, o,   R, o, o,   R, R, R, W, o,    R, R, E, E,    R, W, W, W,     R, o,   R, o,   R, R,   R, R],
+        Command::RehearseUpgrade => [o, o, o, o,   o, o, o,   o, o, R, W, o,    W, W, W, R,    W, W, W, W,     W, o,   o, o,   R, R,   R, R],
+        Command::FinishUpgrade   => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o,   o, o,   R, R,   o, o],
+        Command::UndoUpgrade     => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o,   o, o,   R, R,   o, o],
+        Command::SiteSwitchover  => [o, E, R, R,   o, o, o,   o, o, W, W, o,    R, R, R, R,    E, E, E, W,     R, E,   o, o,   R, R,   R, R],
+        Command::SitePromote     => [o, E, E, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E,   o, o,   R, R,   W, R],
+        Command::SiteRejoin      => [o, o, E, E,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E,   o, o,   R, R,   W, R],
+        Command::Cutover         => [o, o, o, o,   o, E, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, E,     W, o,   o, o,   R, R,   R, R],
+        Command::Adopt           => [R, o, o, o,   R, o, R,   o, o, o, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   E, E,   R, R],
+        Command::FinishAdoption  => [R, o, o, o,   R, o, R,   o, o, R, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   R, E,   R, R],
+        Command::UndoAdoption    => [o, o, o, o,   o, o, o,   o, o, o, o, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   E, E,   o, R],
+        Command::PrepareHost     => [R, o, o, o,   R, o, R,   o, o, R, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   R, R,   o, R],
+        Command::CancelPreparation=>[o, o, o, o,   o, o, o,   o, o, o, R, o,    W, W, R, R,    o, o, o, o,     W, o,   o, o,   R, R,   o, R],
+        Command::Crossover       => [R, o, o, o,   R, o, R,   o, o, R, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   R, R,   o, E],
+        Command::RehearseCrossover=>[R, o, o, o,   R, o, R,   o, o, o, R, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, R,   o, R],
+        Command::CancelCrossover => [o, o, o, o,   o, o, o,   o, o, R, o, o,    o, o, o, o,    o, o, o, o,     R, o,   o, o,   o, o,   o, E],
+        Command::Destroy         => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, W, W,    o, o, o, o,     W, o,   W, o,   R, R,   o, o],
     };
     row[condition as usize]
 }

@@ -6,13 +6,18 @@ use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::component::checks::{resources, startup};
 use crate::component::{parts, patroni, postgresql};
 use crate::health::{ClusterState, Database, Finding, NodeEvent};
-use crate::message::{Message, msg};
+use crate::message::{Message, Phrase, ToMessage, msg, phrase};
 use crate::plan::Action;
 
 /// The largest lag of a candidate, in bytes. Writes stop while it replays this much.
 const LAG: u64 = patroni::NEAR;
 /// The age in seconds above which an open transaction refuses a switchover.
 pub(in crate::plan) const TRANSACTION: u64 = 15;
+
+/// The hint for a switchover that only a restricted node could serve.
+pub(super) const RESTRICTED: Phrase = phrase!(
+    "`quorate status` shows the restricted nodes. After the upgrade of a host, run `quorate apply`. If the node stays restricted, run `quorate os crossover`."
+);
 
 /// Returns the hint for a leader whose Patroni does not respond. The other members list it until its lock expires, and a switchover
 /// away from it is impossible.
@@ -199,7 +204,9 @@ fn no_replica(
     let mut stay = replicas.clone().filter(|name| !nodes.contains(*name));
     let has_others = stay.clone().next().is_some();
     let is_only_and_down = replicas.count() == 1 && !has_others && state.streaming.is_disjoint(nodes);
-    let can_promote = |name: &NodeName| cluster.node(name).is_some_and(|node| cluster.can_promote(node));
+    let can_promote = |name: &NodeName| {
+        cluster.node(name).is_some_and(|node| cluster.can_promote(node)) && !state.releases.restricts(name)
+    };
     let suffices =
         |name: &NodeName| state.streaming.contains(name) && (can_promote(name) || !nodes.iter().any(can_promote));
     // Removing the leader is refused anyway, and no replica streams from a leader that has failed.
@@ -270,6 +277,11 @@ pub(in crate::plan) fn candidate(
     let refuse = |text: Message| Finding::down("change.candidate", to, Message::clauses([text, instead.clone()]));
     if cluster.node(to).is_some_and(|node| node.tags.nofailover) {
         return Some(refuse(has_nofailover(to)));
+    }
+    if state.releases.restricts(to) {
+        return Some(
+            refuse(msg!("{to} cannot be promoted during its change of release")).remedy(RESTRICTED.to_message()),
+        );
     }
     if !state.streaming.contains(to) {
         return Some(refuse(msg!("{to} is not streaming from {leader}")));

@@ -7,6 +7,7 @@ mod data;
 mod fapolicyd;
 mod hardening;
 mod migration;
+mod mixed;
 mod objects;
 mod packages;
 mod ports;
@@ -313,34 +314,6 @@ impl Preflight<'_> {
                 }
             })
             .collect()
-    }
-
-    /// Returns that database nodes run different systems or architectures, if they do: the C library sorts text, and an index that was sorted by another
-    /// release's rules is corrupt on a replica, without a word.
-    pub fn mixed(&self) -> Vec<Finding> {
-        let mut systems: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-        for node in self.cluster.database_nodes() {
-            let Some(survey) = self.survey(node) else { continue };
-            let Some(os) = &survey.os else { continue };
-            systems.entry(format!("{os} ({})", survey.machine)).or_default().push(node.name.as_str());
-        }
-        if systems.len() <= 1 {
-            return Vec::new();
-        }
-        let list = Message::clauses(
-            systems.iter().map(|(system, nodes)| Message::verbatim(format!("{}: {system}", nodes.join(", ")))),
-        );
-        let remedy = if self.cluster.database_nodes().count() == self.cluster.nodes.len() {
-            msg!(
-                "Use the same OS release and architecture on all nodes. Collation order depends on the C library, so an index built on one node can be corrupt on another."
-            )
-        } else {
-            msg!(
-                "Use the same OS release and architecture on all database nodes. Collation order depends on the C library, so an index built on one node can be corrupt on another."
-            )
-        };
-        let text = msg!("the nodes run different operating systems or architectures: {list}");
-        vec![Finding::down("os.mixed", "cluster", text).remedy(remedy)]
     }
 }
 
