@@ -83,6 +83,11 @@ impl<'a> Hold<'a> {
         Self { run, stop, server: server.map(ToString::to_string), is_released: AtomicBool::new(false) }
     }
 
+    /// Returns a hold that does nothing.
+    pub(crate) const fn released(run: &'a Run<'a>) -> Self {
+        Self { run, stop: StopOf::Leader, server: None, is_released: AtomicBool::new(true) }
+    }
+
     /// Runs `work` while the timers are kept from elapsing, and then releases the pools, even after an error.
     pub(crate) async fn during<T>(&self, work: impl Future<Output = Result<T, ApplyError>>) -> Result<T, ApplyError> {
         let result = tokio::select! {

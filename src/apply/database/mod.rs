@@ -14,5 +14,6 @@ pub(super) mod settings;
 pub(crate) mod shutdown;
 pub(crate) mod source;
 pub(crate) mod sql;
+pub(crate) mod standing;
 pub(crate) mod switchover;
 mod synchronous;

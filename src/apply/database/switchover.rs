@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{backlog, candidate, promotion, server, settings, sql, synchronous};
+use super::{backlog, candidate, promotion, server, settings, sql, standing, synchronous};
 use crate::apply::call::{self, MARGIN, SWITCHOVER_LIMIT};
 use crate::apply::error::ApplyError;
 use crate::apply::failure::{FailureKind, StepFailure};
@@ -17,7 +17,7 @@ use crate::apply::pooler;
 use crate::apply::run::Run;
 use crate::apply::step::{step, waiting_for};
 use crate::apply::wait::{health, logs, state};
-use crate::cluster::{ComponentName, Durability, Endpoint, NodeName, NodeRole, PROBE_ROLE, SecretName};
+use crate::cluster::{ComponentName, Durability, Duty, Endpoint, NodeName, NodeRole, PROBE_ROLE, SecretName, Standing};
 use crate::component::{patroni, postgresql};
 use crate::health::ClusterState;
 use crate::host::{Call, Command, Host};
@@ -77,6 +77,23 @@ pub(crate) async fn switchover(
 /// Promotes a replica when the cluster has no leader. Patroni does not automatically promote a replica that may lack
 /// commits.
 pub(crate) async fn failover(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
+    let releases = &run.observation.cluster_state.releases;
+    let is_changing = |wanted: &&Standing| wanted.is_restricted() || releases.running.get(node) != Some(wanted);
+    let Some(restricted) = releases.decided.get(node).filter(is_changing) else { return promote(run, node).await };
+    // Patroni refuses a candidate with `nofailover`. Without that tag, the node may win the election by itself.
+    standing::set(run, node, &restricted.with_duty(Duty::Full)).await?;
+    let promoted = promote(run, node).await;
+    if promoted.is_err() {
+        if state::query(run).await.leader.as_ref() == Some(node) {
+            return accepts_writes(run, node).await;
+        }
+        // If this fails too, the next `apply` restricts the node.
+        let _ = standing::set(run, node, restricted).await;
+    }
+    promoted
+}
+
+async fn promote(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let operation = PatroniOperation::Failover { candidate: node.to_string() };
     let url = run.url(Endpoint::Patroni, node)?;
     match request_leader_change(run, run.host(node)?, url, msg!("promoting the replica to leader"), operation).await {
@@ -84,6 +101,10 @@ pub(crate) async fn failover(run: &Run<'_>, node: &NodeName) -> Result<(), Apply
         Err(ApplyError::Step(failure)) if failure.code == UNAVAILABLE => health::leader_elected(run).await?,
         result => _ = result?,
     }
+    accepts_writes(run, node).await
+}
+
+async fn accepts_writes(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
     let wait = Box::pin(promotion::wait_for_primary(run, node, None));
     run.events.step("", waiting_for(&msg!("{node} to accept writes")), wait).await.map(drop)
 }
@@ -138,7 +159,7 @@ async fn try_switchover(
     let state = ClusterState { obstacles: current.obstacles, ..cluster_state.clone() };
     let candidate = candidate::wait_until_ready(run, action, leader, to, state).await?;
     sql::checkpoint(run, leader).await?;
-    let switch = Box::pin(switch_leader(run, leader, &candidate, &cluster_state));
+    let switch = Box::pin(switch_leader(run, leader, &candidate, &cluster_state, true));
     // The usual candidate is a synchronous standby already. One that the operator has named, or that spares a route, may not be.
     let gap_ms = if to.is_some() || !run.context.cluster.haproxy.routes.is_empty() {
         Box::pin(synchronous::while_synchronous(run, leader, &candidate, switch)).await?
@@ -158,12 +179,26 @@ async fn try_switchover(
     }
 }
 
+/// Does all of a switchover that precedes the pause of the pools. Returns the candidate.
+pub(crate) async fn prepare(run: &Run<'_>, action: &Action, leader: &NodeName) -> Result<NodeName, ApplyError> {
+    backlog::drain_before_switchover(run, leader).await?;
+    let candidate = candidate::wait_until_ready(run, action, leader, None, state::query(run).await).await?;
+    sql::checkpoint(run, leader).await?;
+    Ok(candidate)
+}
+
+/// Switches over after [`prepare`], for a caller that pauses the pools itself. It ends when the candidate is the primary.
+pub(crate) async fn switch_now(run: &Run<'_>, leader: &NodeName, candidate: &NodeName) -> Result<(), ApplyError> {
+    Box::pin(switch_leader(run, leader, candidate, &run.observation.cluster_state, false)).await.map(drop)
+}
+
 /// Performs the switchover. Returns the write outage in milliseconds, if it was measured.
 async fn switch_leader(
     run: &Run<'_>,
     leader: &NodeName,
     candidate: &NodeName,
     cluster_state: &ClusterState,
+    pauses_pools: bool,
 ) -> Result<Option<u64>, ApplyError> {
     let host = run.host(leader)?;
     let promoted = run.host(candidate)?;
@@ -172,7 +207,7 @@ async fn switch_leader(
     }
     let moved = Box::pin(async {
         let requester = start_measuring(run, leader, candidate).await?;
-        let paused = pooler::pause(run, leader).await?;
+        let paused = if pauses_pools { pooler::pause(run, leader).await? } else { pooler::Hold::released(run) };
         // Patroni answers the request up to a second after the promotion, so the pools do not wait for that.
         let route = async {
             promotion::route_when_writable(run, candidate, Some(leader)).await?;

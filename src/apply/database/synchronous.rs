@@ -55,7 +55,8 @@ pub(super) async fn while_synchronous<T>(
 fn count_with(cluster: &Cluster, state: &ClusterState, candidate: &NodeName) -> usize {
     let is_rival = |node: &Node| {
         let is_near = state.lacks.get(&node.name).is_none_or(|lag| *lag <= patroni::NEAR);
-        state.streaming.contains(&node.name) && !node.tags.nosync && !node.tags.nofailover && is_near
+        let may_lead = !node.tags.nofailover && !state.releases.restricts(&node.name);
+        state.streaming.contains(&node.name) && !node.tags.nosync && may_lead && is_near
     };
     let is_chosen = |node: &&Node| node.name == *candidate || state.synchronous.contains(&node.name) || is_rival(node);
     cluster.database_nodes().filter(is_chosen).count()

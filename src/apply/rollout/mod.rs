@@ -6,6 +6,6 @@ mod paused_restart;
 mod remove;
 mod rollback;
 mod runtime;
-mod sessions;
+pub(super) mod sessions;
 mod update;
 mod waves;

@@ -12,11 +12,12 @@ use crate::protocol::{HaproxyOperation, Password, PostgresqlOperation};
 const CHECK_SECONDS: u64 = 45;
 
 /// Closes them as soon as no proxy would route a reconnecting client to the node again. Pooled readers move away first.
-pub(super) async fn close(
+/// `ends_all` includes the sessions that bypass HAProxy.
+pub(in crate::apply) async fn close(
     run: &Run<'_>,
     node: &NodeName,
     backends: &[String],
-    is_delayed: bool,
+    ends_all: bool,
 ) -> Result<(), ApplyError> {
     let server = node.to_string();
     let wait =
@@ -27,7 +28,7 @@ pub(super) async fn close(
     }
     let title = msg!("closing the sessions of readers on {node}");
     // PostgreSQL also knows the sessions that bypass HAProxy, and tells each client the reason.
-    if is_delayed {
+    if ends_all {
         let script = Password(format!("{TERMINATE_READERS};\n"));
         let terminate = PostgresqlOperation::Execute { script, primary_only: false };
         call::perform(run.events, run.host(node)?, call::postgresql(run, node, title.clone(), terminate)?).await?;
