@@ -74,6 +74,7 @@ fn describe(transfer: &Transfer) -> Message {
         ("replay", Some(total)) => msg!("{done} of {total} MiB of WAL replayed"),
         ("copy" | "transfer", Some(total)) => msg!("{done} of {total} MiB copied"),
         ("load", Some(total)) => msg!("{done} of {total} MiB loaded"),
+        ("rebuild", Some(total)) => msg!("{done} of {total} MiB of indexes rebuilt"),
         ("dump", _) => msg!("{done} MiB of the dump written"),
         ("replay", None) => return msg!("starting recovery"),
         _ => return msg!("searching the WAL for the recovery target"),

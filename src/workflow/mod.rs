@@ -1,5 +1,5 @@
-//! Workflows: long operations that survive an interruption. [`restore`], [`reboot`], [`major_upgrade`], [`site`], [`cutover`] and
-//! [`adoption`] list their stages.
+//! Workflows: long operations that survive an interruption. [`restore`], [`reboot`], [`major_upgrade`], [`site`], [`cutover`],
+//! [`adoption`] and [`release`] list their stages.
 //!
 //! A workflow is a list of [`Section`]s, and a section is a list of [`Stage`]s. The [`Driver`] connects, consults the admission table,
 //! asks for confirmation, takes the cluster lock, and writes the history and the record. It skips the stages that the hosts report as
@@ -14,6 +14,7 @@ pub mod major_upgrade;
 mod meter;
 pub mod reboot;
 mod record;
+pub mod release;
 pub mod restore;
 mod sequence;
 mod session;

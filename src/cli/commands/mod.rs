@@ -22,6 +22,7 @@ mod logs;
 mod migrate;
 mod monitoring;
 mod node;
+mod os;
 mod pause;
 mod plan;
 mod pool;
@@ -96,6 +97,9 @@ pub(super) enum Command {
     Upgrade(upgrade::Upgrade),
     /// Reboot the hosts one at a time, optionally with operating system updates
     Reboot(reboot::Reboot),
+    /// Move the cluster to the next release of its operating system
+    #[command(subcommand)]
+    Os(os::Os),
     /// Disable automatic failover (maintenance mode)
     Pause(pause::Pause),
     /// Leave maintenance mode and enable automatic failover
@@ -189,6 +193,7 @@ impl Command {
             Self::Restart(verb) => restart::run(context, &verb),
             Self::Upgrade(verb) => upgrade::run(context, &verb),
             Self::Reboot(verb) => reboot::run(context, &verb),
+            Self::Os(verb) => os::run(context, &verb),
             Self::Pool(verb) => pool::run(context, &verb),
             Self::Pause(verb) => pause::pause(context, &verb),
             Self::Resume(verb) => pause::resume(context, &verb),
