@@ -55,6 +55,13 @@ class ControlTest(TestCase):
         self.record("systemd-run", "exit 1")
         self.assertEqual(self.unit("suspend")[1][-1], timer)
 
+    def test_the_command_of_a_timer_reaches_systemd_without_special_characters(self):
+        self.patch(systemd, "TIMER_SCRIPTS", self.path("timers"))
+        systemd.start_timer("x", 5, ["--description=a b", "/bin/sh", "-c", 'true; echo "$0"', "it's"])
+        with open(self.path("calls")) as calls:
+            self.assertTrue(calls.read().endswith(f"--on-active=5 --description=a b /bin/sh {self.path('timers/x')}\n"))
+        self.assertEqual(systemd.process.run(["/bin/sh", self.path("timers/x")], PATIENCE).strip(), "it's")
+
     def test_a_program_that_hangs_is_a_timeout(self):
         self.record("systemctl", "exec sleep 60")
         self.assertEqual(self.unit("stop", 0.1)[0], "timed_out")

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
+import shlex
 
 from . import process
 
@@ -13,6 +15,8 @@ if TYPE_CHECKING:
 
 # Has a file for each unit, whose modification time is that of the unit's last reload.
 RELOAD_MARKERS = "/run/quorate/reloaded"
+
+TIMER_SCRIPTS = "/run/quorate/timers"
 
 # A restore in place and a major upgrade keep Patroni stopped with these drop-ins.
 HOLDS = {f"/etc/systemd/system/patroni.service.d/quorate-{workflow}.conf" for workflow in ("restore", "upgrade")}
@@ -54,7 +58,15 @@ def stop_timer(name: str) -> None:
 def start_timer(name: str, after_seconds: int, command: list[str]) -> None:
     """Starts a transient timer, and replaces an earlier one. `command` may start with options of systemd-run."""
     stop_timer(name)
-    process.run(["systemd-run", "--quiet", "--collect", f"--unit={name}", f"--on-active={after_seconds}", *command], 30)
+    options = list(itertools.takewhile(lambda word: word.startswith("--"), command))
+    program = command[len(options) :]
+    # systemd 252 writes the shell's special characters into the transient unit with escapes that it misreads at its next daemon-reload.
+    if (line := shlex.join(program)) != " ".join(program):
+        os.makedirs(TIMER_SCRIPTS, 0o700, exist_ok=True)
+        with open(script := f"{TIMER_SCRIPTS}/{name}", "w", encoding="utf-8") as file:
+            file.write(f"exec {line}\n")
+        program = ["/bin/sh", script]
+    process.run(["systemd-run", "--quiet", "--collect", f"--unit={name}", f"--on-active={after_seconds}", *options, *program], 30)
 
 
 def has_timer(name: str) -> bool:
