@@ -200,6 +200,12 @@ class ArchiveSearch(_ArchiveSearchOptional):
     wal: ArchivedWal
 
 
+class BackgroundWork(TypedDict):
+    database: str
+    subscriptions: list[str]
+    jobs: list[int]
+
+
 class BackupListing(TypedDict):
     info: str
     incomplete: list[str]
@@ -718,6 +724,12 @@ class HttpResponse(TypedDict):
     gap_ms: Optional[int]
 
 
+class IndexFailure(TypedDict):
+    database: str
+    name: str
+    error: str
+
+
 class InspectionRequest(TypedDict):
     database: str
     query: Optional[str]
@@ -1172,6 +1184,16 @@ class ProbeRequest(_ProbeRequestOptional):
     client: Optional[ClientQuery]
 
 
+class RebuildMark(TypedDict):
+    id: str
+    is_complete: bool
+
+
+class Rebuilt(TypedDict):
+    milliseconds: int
+    failures: list[IndexFailure]
+
+
 class Rehearsal(TypedDict):
     parameters: dict[str, str]
     changed: list[str]
@@ -1200,6 +1222,63 @@ class Rehearsed(TypedDict):
     pack_ms: int
     analyze_ms: int
     query: Optional[RehearsedQuery]
+
+
+class ReleaseStepListDependents(TypedDict):
+    kind: Literal["list_dependents"]
+
+
+class ReleaseStepListActivity(TypedDict):
+    kind: Literal["list_activity"]
+
+
+class ReleaseStepSetStanding(TypedDict):
+    kind: Literal["set_standing"]
+    tags: str
+    closing_rules: str
+
+
+class ReleaseStepEnforce(TypedDict):
+    kind: Literal["enforce"]
+    is_closed: bool
+
+
+class ReleaseStepSetWork(TypedDict):
+    kind: Literal["set_work"]
+    work: list[BackgroundWork]
+    is_enabled: bool
+
+
+class ReleaseStepRehearse(TypedDict):
+    kind: Literal["rehearse"]
+    changed: list[str]
+
+
+class ReleaseStepWriteMark(TypedDict):
+    kind: Literal["write_mark"]
+    mark: RebuildMark
+
+
+class ReleaseStepReadMark(TypedDict):
+    kind: Literal["read_mark"]
+
+
+class ReleaseStepRebuild(TypedDict):
+    kind: Literal["rebuild"]
+    changed: list[str]
+
+
+ReleaseStep = Union[
+    ReleaseStepListDependents,
+    ReleaseStepListActivity,
+    ReleaseStepSetStanding,
+    ReleaseStepEnforce,
+    ReleaseStepSetWork,
+    ReleaseStepRehearse,
+    ReleaseStepWriteMark,
+    ReleaseStepReadMark,
+    ReleaseStepRebuild,
+]
 
 
 class ReplicationSlot(TypedDict):
@@ -1462,6 +1541,12 @@ class Restored(_RestoredOptional):
     is_other_cluster: bool
     shortfall: Optional[Shortfall]
     notes: list[Notice]
+
+
+class ServerActivity(TypedDict):
+    work: list[BackgroundWork]
+    workers: list[str]
+    prepared: list[str]
 
 
 class Sessions(TypedDict):
@@ -1779,6 +1864,7 @@ class TaskRequest(TypedDict, total=False):
     site: SiteStep
     extract: ExtractRequest
     adoption: AdoptionStep
+    release: ReleaseStep
 
 
 class TaskResult(TypedDict, total=False):

@@ -1,5 +1,6 @@
 """The steps of a change of the operating system, on a real server."""
 
+import json
 import os
 import pwd
 import shutil
@@ -14,7 +15,7 @@ from quorate_node.postgresql import side_copy
 from quorate_node.postgresql.installation import Installation
 from quorate_node.postgresql.privileges import as_postgres
 from quorate_node.postgresql.sql import Server
-from quorate_node.release import catalog, rebuild, standing
+from quorate_node.release import catalog, rebuild, standing, steps
 
 from .support import fast_directory, postgresql_programs
 
@@ -29,10 +30,11 @@ CREATE EXTENSION citext; CREATE EXTENSION pg_trgm; CREATE EXTENSION btree_gin;
 CREATE COLLATION blind (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
 CREATE TYPE pair AS (n int, word text COLLATE "de-x-icu");
 CREATE TYPE span AS RANGE (subtype = text, collation = "de-x-icu");
-CREATE DOMAIN pairs AS pair[];
+CREATE DOMAIN pairs AS pair[]; CREATE DOMAIN vector AS tsvector;
+ALTER DATABASE "a 'b" SET standard_conforming_strings = off;
 CREATE FUNCTION own(jsonb) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT 1';
 CREATE TABLE t (n int, a text, c text COLLATE "C", g text COLLATE "de-x-icu", b text COLLATE blind, i citext, j jsonb, p pairs, s span,
-    r int4range, v tsvector, small text GENERATED ALWAYS AS (lower(a)) STORED, twice int GENERATED ALWAYS AS (2 * n) STORED,
+    r int4range, v vector, small text GENERATED ALWAYS AS (lower(a)) STORED, twice int GENERATED ALWAYS AS (2 * n) STORED,
     CONSTRAINT filled CHECK (a <> ''), CONSTRAINT early CHECK (g < 'x'));
 CREATE TABLE by_range (a text) PARTITION BY RANGE (a);
 CREATE TABLE by_list (a text) PARTITION BY LIST (a);
@@ -60,6 +62,9 @@ INDEXES = {
     "USING gin (c gin_trgm_ops)": [CLASSES],
     "(lower(a))": [CLASSES, ORDER],
     "(own(j))": [CLASSES, ORDER],
+    "(n) WHERE j @? '$.a'": [CLASSES],
+    "USING hash (substring(a SIMILAR 'x' ESCAPE '#'))": [CLASSES],
+    "(n) WHERE (n, g) > (1, 'a')": [ICU],
     "(n, g)": [ICU],
     "USING hash (b)": [ICU],
     "(n) WHERE b = 'x'": [ICU],
@@ -113,16 +118,21 @@ class RealServer(unittest.TestCase):
             SET search_path = public;
             CREATE TABLE t (a text, g text COLLATE "de-x-icu");
             CREATE FUNCTION inner_one(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT $1';
-            CREATE FUNCTION outer_one(text) RETURNS text IMMUTABLE LANGUAGE plpgsql SET search_path = public AS 'BEGIN RETURN inner_one($1); END';
+            CREATE FUNCTION outer_one(text) RETURNS text IMMUTABLE LANGUAGE plpgsql SET search_path = public
+                AS 'BEGIN RETURN inner_one($1); END';
             INSERT INTO t VALUES ('x', 'y');
             CREATE INDEX kept ON t (a); CREATE INDEX "fold :a \\x" ON t (outer_one(a)); CREATE INDEX stale ON t (g);
             UPDATE pg_collation SET collversion = '1' WHERE collname = 'de-x-icu';
+            CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO t VALUES (tg_tag); END';
+            CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION audit();
+            ALTER EVENT TRIGGER audit ENABLE ALWAYS;
         """)
-        rebuilt = "SELECT string_agg(relname, ',' ORDER BY relname) FROM pg_class WHERE oid >= 16384 AND oid <> relfilenode AND relkind = 'i'"
+        rebuilt = "SELECT string_agg(relname, ',' ORDER BY relname) FROM pg_class WHERE oid <> relfilenode AND relnamespace = 2200"
         reported = []
         self.assertEqual(rebuild.rebuild(self.server, [CLASSES], (), lambda key, *_: reported.append(key))["failures"], [])
         self.assertEqual(self.sql(rebuilt), "fold :a \\x,stale")
         self.assertFalse(catalog.dependents(self.server)["has_stale_order"])
+        self.assertEqual(self.sql("SELECT evtenabled FROM pg_event_trigger"), "A")
         rebuild.rebuild(self.server, [CLASSES], reported, lambda *_: self.fail("an index was rebuilt twice"))
 
     def test_a_duplicate_is_reported_and_keeps_the_old_version(self):
@@ -137,7 +147,7 @@ class RealServer(unittest.TestCase):
         self.assertEqual(sorted(os.listdir(self.root)), [f".s.PGSQL.{PORT}", f".s.PGSQL.{PORT}.lock", "data", "log"])
         for result in (rehearsed, rebuild.rebuild(self.server, [ICU], (), lambda *_: None)):
             self.assertEqual([failure["name"] for failure in result["failures"]], ["public.twice"])
-            self.assertIn("(same) is duplicated", result["failures"][0]["error"])
+            self.assertRegex(result["failures"][0]["error"], r"^ERROR: .*\(same\) is duplicated")
         self.assertTrue(catalog.dependents(self.server)["has_stale_order"])
 
     def test_only_the_enabled_subscriptions_are_held_and_resumed(self):
@@ -152,18 +162,31 @@ class RealServer(unittest.TestCase):
             self.assertEqual(self.sql("SELECT subname FROM pg_subscription WHERE subenabled"), expected)
 
 
+class Marks(unittest.TestCase):
+    def test_only_another_crossover_forgets_the_rebuilt_indexes(self):
+        with tempfile.TemporaryDirectory() as root, mock.patch.multiple(steps, MARK=f"{root}/mark", REBUILT=f"{root}/rebuilt"):
+            steps.write_mark({"id": "1", "is_complete": False})
+            Path(steps.REBUILT).touch()
+            for mark, is_kept in (({"id": "1", "is_complete": True}, True), ({"id": "2", "is_complete": False}, False)):
+                steps.write_mark(mark)
+                self.assertEqual((os.path.exists(steps.REBUILT), json.loads(steps.read(steps.MARK))), (is_kept, mark))
+
+
 class Configuration(unittest.TestCase):
-    TEXT = "postgresql:\n  pg_hba:\n    # own\n    - 'local all postgres peer'\n  pg_ident: []\n\ntags:\n  nofailover: false\n  nosync: false\n"
+    RULES = "pg_hba:\n    # own\n    - 'local all postgres peer'"
+    CLOSING = f"    - 'host all all all reject {standing.MARK}'\n"
+    TEXT = f"postgresql:\n  {RULES}\n  pg_ident: []\n\ntags:\n  nofailover: false\n  nosync: false\n"
 
     def test_the_closing_rules_come_first_and_leave_no_trace(self):
         tags = "tags:\n  nofailover: false\n  nosync: false\n"
-        closed = standing.changed(self.TEXT, tags + "  os_change: 'closed'\n", ["host all all all reject"])
-        self.assertEqual(configuration.find(closed, "postgresql", "pg_hba"), [f"host all all all reject {standing.MARK}", "local all postgres peer"])
+        closed = standing.changed(self.TEXT, tags + "  os_change: 'closed'\n", self.CLOSING)
+        rules = configuration.find(closed, "postgresql", "pg_hba")
+        self.assertEqual(rules, [f"host all all all reject {standing.MARK}", "local all postgres peer"])
         self.assertEqual(configuration.find(closed, "tags", "os_change"), "closed")
-        self.assertEqual(standing.changed(closed, tags + "  os_change: 'closed'\n", ["host all all all reject"]), closed)
-        self.assertEqual(standing.changed(closed, tags, []), self.TEXT)
+        self.assertEqual(standing.changed(closed, tags + "  os_change: 'closed'\n", self.CLOSING), closed)
+        self.assertEqual(standing.changed(closed, tags, ""), self.TEXT)
 
     def test_a_file_without_the_sections_is_refused(self):
-        for old, new in (("tags:", "other:"), ("pg_hba:\n    # own\n    - 'local all postgres peer'", "pg_hba: ['local all postgres peer']")):
+        for old, new in (("tags:", "other:"), (self.RULES, "pg_hba: ['local all postgres peer']")):
             with self.assertRaises(Refusal):
-                standing.changed(self.TEXT.replace(old, new), "tags: {}\n", ["host all all all reject"])
+                standing.changed(self.TEXT.replace(old, new), "tags: {}\n", self.CLOSING)

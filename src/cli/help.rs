@@ -20,7 +20,7 @@ const GROUPS: &[CommandGroup] = &[
     ),
     (
         phrase!("Maintain a cluster"),
-        &["switchover", "restart", "upgrade", "reboot", "pause", "resume", "pool", "node", "site", "drill"],
+        &["switchover", "restart", "upgrade", "os", "reboot", "pause", "resume", "pool", "node", "site", "drill"],
     ),
     (phrase!("Back up and recover"), &["backup", "restore", "extract", "failover", "reinit", VERB, "unlock"]),
     (phrase!("Help and tools"), &["explain", "schema", "completions", "man", "self-test", "lab", "help"]),

@@ -82,12 +82,12 @@ pub enum Duty {
     Full,
     /// Like [`Self::Restricted`], for as long as the host runs this release.
     Prepared(String),
-    /// It serves no reads, and is not promoted automatically. Patroni then prefers any other synchronous standby.
+    /// It rejects all clients, and is not promoted automatically. Patroni then prefers any other synchronous standby.
     Restricted,
-    /// During a crossover: it can be promoted, but `pg_hba.conf` rejects all clients.
+    /// During a crossover: it can be promoted, but rejects all clients.
     Closed,
-    /// During a crossover: the old leader, which serves no reads after the switchover. With `nofailover`, Patroni would stop
-    /// maintaining its replication slots.
+    /// It is leaving the routes for reads, and keeps its clients. The old leader of a crossover has this duty, because with
+    /// `nofailover`, Patroni would stop maintaining its replication slots.
     Outgoing,
 }
 
@@ -105,6 +105,9 @@ impl Standing {
     pub const DUTY_TAG: &str = "os_change";
     /// The tag with [`Self::indexed_with`].
     pub const LIBRARIES_TAG: &str = "indexed_with";
+
+    /// The comment at the end of each rule of `pg_hba.conf` that rejects the clients, or that exempts the cluster's own roles from that.
+    pub const CLOSING_MARK: &str = "# closed by quorate os";
 
     /// Reads the values of the two tags. A duty of a later release of quorate counts as a restriction.
     pub fn of_tags(duty: Option<&str>, libraries: Option<&str>) -> Self {
@@ -133,6 +136,12 @@ impl Standing {
     /// Returns whether Patroni never promotes the node.
     pub const fn is_restricted(&self) -> bool {
         matches!(self.duty, Duty::Prepared(_) | Duty::Restricted)
+    }
+
+    /// Returns whether `pg_hba.conf` rejects all clients. The tags alone are not enough, because HAProxy can route to any server until
+    /// its first health check.
+    pub const fn is_closed(&self) -> bool {
+        self.is_restricted() || matches!(self.duty, Duty::Closed)
     }
 
     /// Returns the same standing with another duty.

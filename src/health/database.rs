@@ -187,7 +187,9 @@ impl Database {
                     database.tablespaces.insert(name, super::ExistingTablespace { owner, location });
                 }
                 "default_tablespace" => drop(database.default_tablespaces.insert(field(), field())),
-                "hba" => database.hba.push(field()),
+                "hba" => database
+                    .hba
+                    .extend(Some(field()).filter(|line| !line.ends_with(crate::cluster::Standing::CLOSING_MARK))),
                 "refused" => database.refused = Some((field(), field())),
                 "transaction" => {
                     let seconds = field().parse().unwrap_or(0);

@@ -46,7 +46,7 @@ pub use logs::*;
 pub use migration::{Control, MigrationHosts, ServerHost, ServerHosts, SourceStream};
 pub use pools::{PoolerSetting, Pools};
 pub use probe::{Claimants, Closed, Http, Probe, QueryResult, Server, Sql, Stat, Unit, active_state};
-pub use releases::{Dependent, DependentKind, Dependents, MIXED_SYSTEMS, NodeRelease, Releases};
+pub use releases::{CROSSOVER, Dependent, DependentKind, Dependents, MIXED_SYSTEMS, NodeRelease, Releases};
 pub use replication::{Rejoin, RejoinFailure, ReplayHold, Replication, SlotClient, SlotState};
 pub use repository::{RepositoryFault, RepositoryFaultKind};
 pub use resources::*;

@@ -11,6 +11,9 @@ use crate::message::{Message, msg};
 /// The id of the finding about database nodes with different systems.
 pub const MIXED_SYSTEMS: &str = "os.mixed";
 
+/// The id of the findings about a crossover.
+pub const CROSSOVER: &str = "os.crossover";
+
 /// The releases of the database nodes. A node that did not respond is in none of the maps.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Releases {

@@ -95,7 +95,9 @@ pub(super) fn hba(situation: PlanInputs<'_>) -> BTreeMap<NodeName, [Vec<String>;
         let live = situation.hosts.get(name)?.live.get(patroni::CONFIGURATION)?;
         let file = situation.desired.nodes.get(name)?.files.iter().find(|file| file.path == patroni::CONFIGURATION)?;
         let [from, _] = changes(&file.path, live, file.content.expose()).remove(HBA_KEY)?;
-        serde_json::from_str::<Vec<String>>(from.first()?).ok()
+        let mut rules: Vec<String> = serde_json::from_str(from.first()?).ok()?;
+        rules.retain(|rule| !rule.ends_with(crate::cluster::Standing::CLOSING_MARK));
+        Some(rules)
     };
     let change = |name: &NodeName| {
         let running = situation.cluster_state.databases.get(name).map(|database| database.hba.clone());

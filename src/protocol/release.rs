@@ -14,8 +14,8 @@ pub enum ReleaseStep {
     SetStanding {
         /// The new section `tags`.
         tags: String,
-        /// The rules to put before those in `pg_hba`. They replace those of an earlier step.
-        closing_rules: Vec<String>,
+        /// The lines to put before the rules in `pg_hba`. They replace those of an earlier step.
+        closing_rules: String,
     },
     /// Returns whether PostgreSQL has loaded the closing rules, or their removal. A closed server also loses its clients.
     Enforce {
@@ -34,21 +34,27 @@ pub enum ReleaseStep {
         /// The words of the [`TextRules`](crate::cluster::TextRules) that change.
         changed: Vec<String>,
     },
-    /// Records that the first `REINDEX` may have run.
-    MarkBegun {
-        /// Identifies the crossover.
-        id: String,
+    /// Stores the mark of a crossover that has passed its point of no return.
+    WriteMark {
+        /// The mark.
+        mark: RebuildMark,
     },
-    /// Returns whether this host has that record.
-    HasBegun {
-        /// Identifies the crossover.
-        id: String,
-    },
+    /// Returns the last [`RebuildMark`] of this host, or null.
+    ReadMark,
     /// Rebuilds the affected indexes, and returns the [`Rebuilt`]. Without a failure, it also refreshes the collation versions.
     Rebuild {
         /// The words of the [`TextRules`](crate::cluster::TextRules) that change.
         changed: Vec<String>,
     },
+}
+
+/// Says that the first `REINDEX` of a crossover may have run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RebuildMark {
+    /// Identifies the crossover.
+    pub id: String,
+    /// Whether this host has completed the rebuild as the leader.
+    pub is_complete: bool,
 }
 
 /// The enabled subscriptions and the active jobs of `pg_cron` in one database.

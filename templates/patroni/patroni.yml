@@ -145,6 +145,14 @@ watchdog:
   safety_margin: 5
 
 tags:
+{%- if os_change %}
+  # Patroni only reports this tag. A change of the operating system has set noloadbalance, and possibly nofailover.
+  os_change: {{ os_change }}
+{%- endif %}
+{%- if indexed_with %}
+  # The release and the libraries that the indexes were built with. This host's libraries can give other results.
+  indexed_with: {{ indexed_with }}
+{%- endif %}
 {%- if failover_priority %}
   # Patroni accepts only one of nofailover and failover_priority.
   failover_priority: {{ failover_priority }}
@@ -165,12 +173,4 @@ tags:
 {%- if delay %}
   # Patroni only reports this tag. It tells the health checks that the replay is late on purpose.
   delay: {{ delay }}
-{%- endif %}
-{%- if os_change %}
-  # Patroni only reports this tag. A change of the operating system has set noloadbalance, and possibly nofailover.
-  os_change: {{ os_change }}
-{%- endif %}
-{%- if indexed_with %}
-  # The release and the libraries that the indexes were built with. This host's libraries can give other results.
-  indexed_with: {{ indexed_with }}
 {%- endif %}

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 # The superuser must never run a function that another role has created.
-OPTIONS = "-c search_path=pg_catalog -c default_transaction_read_only=off -c client_min_messages=warning"
+OPTIONS = "-c search_path=pg_catalog -c default_transaction_read_only=off -c client_min_messages=warning -c standard_conforming_strings=on"
 
 
 class Server:

@@ -93,12 +93,14 @@ trees (kind, object, tree) AS (
 calls AS (
     SELECT kind, object, used.colls, called.* FROM trees,
         LATERAL (SELECT ARRAY(SELECT DISTINCT found[1]::oid
-            FROM regexp_matches(tree, ':inputcollids? (?:\(o )?([1-9]\d*)', 'g') found)) used (colls),
+            FROM regexp_matches(tree, ':inputcollids? (\d+|\(o[ \d]+)', 'g') list, regexp_matches(list[1], '[1-9]\d*', 'g') found
+        )) used (colls),
         LATERAL (SELECT
             -- A function of the user can do anything. One in C is trusted unless it receives text.
             bool_or(p.oid >= 16384 AND (prolang NOT IN (12, 13) OR colls <> '{}')) AS is_opaque,
-            bool_or(prosrc ~ 'to_tsvector|to_tsquery|^ts_match_t|^ts_headline') AS searches,
-            bool_or(prosrc ~ '^(lower|upper|initcap|casefold|regexp_\w+|(text|name)(regex|ic)\w+)$') AS folds,
+            bool_or(prosrc ~ 'to_tsvector|to_tsquery|^ts_match_t|^ts_headline|^jsonb_path_') AS searches,
+            bool_or(prosrc ~ '^(lower|upper|initcap|casefold|regexp_\w+|(text|name)(regex|ic)\w+)$'
+                OR p.oid = 'substring(text, text, text)'::regprocedure) AS folds,
             bool_or(prosrc ~ '^jsonb_(lt|le|gt|ge|cmp)$') AS sorts_json,
             bool_or(prosrc ~ '^(bt)?(text|bpchar|name|array)_?(lt|le|gt|ge|larger|smaller|cmp)(text|name)?$')
                 OR tree ~ 'MINMAXEXPR|ROWCOMPAREEXPR' AS sorts
@@ -107,7 +109,8 @@ calls AS (
                 JOIN pg_proc p ON p.oid = coalesce(oprcode::oid, found[2]::oid)) called),
 vectors AS (
     SELECT attrelid, attname FROM pg_attribute JOIN pg_class ON oid = attrelid
-    WHERE atttypid = 'tsvector'::regtype AND attislocal AND relkind IN ('r', 'm', 'p') AND relpersistence <> 't'),
+    WHERE atttypid IN (SELECT oid FROM pg_type WHERE typoutput = 'tsvectorout'::regproc)
+        AND attislocal AND relkind IN ('r', 'm', 'p') AND relpersistence <> 't'),
 needs (kind, object, attribute, coll, needs_order, needs_classes) AS (
     SELECT kind, object, NULL::name, CASE WHEN type = 'jsonb'::regtype THEN 100 ELSE coll END, is_ordered, false
     FROM parts WHERE coll <> 0 OR type = 'jsonb'::regtype
@@ -136,7 +139,8 @@ objects AS (
             WHEN kind = 'column' THEN (SELECT format('%s.%I', adrelid::regclass, attname)
                 FROM pg_attrdef JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum) WHERE pg_attrdef.oid = object)
             WHEN kind = 'constraint' THEN (SELECT format('%I ON %s', conname,
-                CASE WHEN conrelid = 0 THEN contypid::regtype::text ELSE conrelid::regclass::text END) FROM pg_constraint WHERE oid = object)
+                CASE WHEN conrelid = 0 THEN contypid::regtype::text ELSE conrelid::regclass::text END)
+                FROM pg_constraint WHERE oid = object)
             ELSE object::regclass::text END AS name
     FROM rules GROUP BY kind, object, attribute)
 SELECT jsonb_build_object(
@@ -162,9 +166,22 @@ SELECT json_build_object('database', current_database(), 'jobs', :'jobs'::json, 
     SELECT subname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE subenabled AND datname = current_database()));
 """
 
+# An event trigger could fail without its search_path, or forbid DDL. No other session sees that the triggers are disabled.
+WITHOUT_EVENT_TRIGGERS = r"""
+SET statement_timeout = 0;
+BEGIN;
+SELECT coalesce(string_agg(format('ALTER EVENT TRIGGER %I DISABLE;', evtname), ''), '') AS disable_triggers,
+    coalesce(string_agg(format('ALTER EVENT TRIGGER %I ENABLE %s;', evtname,
+        CASE evtenabled WHEN 'A' THEN 'ALWAYS' WHEN 'R' THEN 'REPLICA' END), ''), '') AS enable_triggers
+FROM pg_event_trigger WHERE evtenabled <> 'D' \gset
+:disable_triggers
+{}
+:enable_triggers
+COMMIT;
+"""
+
 # A subscription or job that has been dropped meanwhile is skipped.
 SET_WORK = r"""
-SET statement_timeout = 0;
 SELECT format('ALTER SUBSCRIPTION %I %s', subname, CASE WHEN :'is_enabled' THEN 'ENABLE' ELSE 'DISABLE' END)
 FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
 WHERE datname = current_database() AND :'subscriptions'::jsonb ? subname::text \gexec
@@ -189,7 +206,8 @@ def dependents(server: Server) -> Dependents:
     found: Dependents = {"orders": [], "has_stale_order": False, "objects": []}
     for database, is_open in databases(server).items():
         if not is_open:
-            found["objects"].append({"database": database, "kind": "database", "name": "", "bytes": 0, "rules": ALL_RULES, "is_stale": False})
+            unknown: Dependent = {"database": database, "kind": "database", "name": "", "bytes": 0, "rules": ALL_RULES, "is_stale": False}
+            found["objects"].append(unknown)
             continue
         own: Dependents = server.select(DEPENDENTS, database)
         found["orders"] += own["orders"]
@@ -201,11 +219,13 @@ def dependents(server: Server) -> Dependents:
 def activity(server: Server) -> ServerActivity:
     found: Any = server.select(SERVER_ACTIVITY)
     work: list[BackgroundWork] = [server.select(WORK, database) for database in open_databases(server)]
-    return {"work": [one for one in work if one["subscriptions"] or one["jobs"]], "workers": found["workers"], "prepared": found["prepared"]}
+    work = [one for one in work if one["subscriptions"] or one["jobs"]]
+    return {"work": work, "workers": found["workers"], "prepared": found["prepared"]}
 
 
 def set_work(server: Server, work: list[BackgroundWork], is_enabled: bool) -> None:
     present = open_databases(server)
     for one in (one for one in work if one["database"] in present):
         subscriptions, jobs = json.dumps(one["subscriptions"], ensure_ascii=False), json.dumps(one["jobs"])
-        server.execute(SET_WORK, one["database"], is_enabled=str(is_enabled), subscriptions=subscriptions, jobs=jobs)
+        script = WITHOUT_EVENT_TRIGGERS.format(SET_WORK)
+        server.execute(script, one["database"], is_enabled=str(is_enabled), subscriptions=subscriptions, jobs=jobs)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -24,14 +25,14 @@ if TYPE_CHECKING:
 MOST_SESSIONS = 4
 
 # The database keeps its search_path, on which the function of an index may rely. PostgreSQL runs that function as the table's owner.
-OPTIONS = (
-    "-c default_transaction_read_only=off -c client_min_messages=error -c statement_timeout=0 -c lock_timeout=0 -c row_security=on"
-)
-NO_TRANSACTION_LIMIT = "SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings WHERE name OPERATOR(pg_catalog.=) 'transaction_timeout';"
+OPTIONS = "-c default_transaction_read_only=off -c client_min_messages=error -c statement_timeout=0 -c lock_timeout=0"
+SETTINGS_SINCE_17 = """
+SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings
+WHERE name OPERATOR(pg_catalog.=) ANY ('{transaction_timeout,event_triggers}');
+"""
 
 # A collation that does not suit the database's encoding cannot be named.
 REFRESH_VERSIONS = r"""
-SET statement_timeout = 0;
 DO $$
 DECLARE
     one record;
@@ -69,11 +70,13 @@ def rebuild(server: Server, changed: Collection[str], skipped: Collection[str], 
     def reindex(index: Dependent) -> IndexFailure | None:
         nonlocal done
         # PostgreSQL has quoted the name.
-        script = f"{NO_TRANSACTION_LIMIT}\nREINDEX INDEX {index['name']};"
+        script = f"{SETTINGS_SINCE_17}\nREINDEX INDEX {index['name']};"
         try:
-            server.psql(psql.STOP_ON_ERROR, script=script, database=index["database"], options=OPTIONS)
+            server.psql(psql.STOP_ON_ERROR, "--file=-", script=script, database=index["database"], options=OPTIONS)
         except psql.SqlError as error:
-            return {"database": index["database"], "name": index["name"], "error": " ".join(str(error).split())}
+            # The login has printed a warning about the collation version, whose hint would hide the fault.
+            message = re.split(r"^psql:<stdin>:\d+: ", str(error), flags=re.MULTILINE)[-1]
+            return {"database": index["database"], "name": index["name"], "error": " ".join(message.split())}
         with lock:
             done += index["bytes"]
             report(key(index), done, total)
@@ -82,7 +85,7 @@ def rebuild(server: Server, changed: Collection[str], skipped: Collection[str], 
     with ThreadPoolExecutor(max(1, min(MOST_SESSIONS, (os.cpu_count() or 1) // 2))) as sessions:
         failures = [failure for failure in sessions.map(reindex, indexes) if failure]
     for database in [] if failures else catalog.open_databases(server):
-        server.execute(REFRESH_VERSIONS, database)
+        server.execute(catalog.WITHOUT_EVENT_TRIGGERS.format(REFRESH_VERSIONS), database)
     return {"milliseconds": round(1000 * (time.monotonic() - started)), "failures": failures}
 
 

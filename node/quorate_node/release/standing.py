@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import time
 
@@ -13,11 +12,11 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ..postgresql.sql import Server
 
-# The comment at the end of each closing rule.
-MARK = "# quorate os crossover"
+# The comment at the end of each closing rule, as in src/cluster/standing.rs.
+MARK = "# closed by quorate os"
 
 TAGS = re.compile(r"^tags:.*\n(?:(?: .*)?\n)*", re.MULTILINE)
-FIRST_RULE = re.compile(r"^ +pg_hba: *\n(?: *#.*\n)*(?=( *- ))", re.MULTILINE)
+FIRST_RULE = re.compile(r"^ +pg_hba: *\n(?: *#.*\n)*(?= *- )", re.MULTILINE)
 
 # A subscriber is a walsender with a database. The superuser keeps the local socket, which Patroni and pgBackRest use.
 TERMINATE_CLIENTS = """
@@ -30,13 +29,11 @@ WHERE backend_type IN ('client backend', 'walsender') AND datname IS NOT NULL AN
 RELOAD_SECONDS = 10
 
 
-def changed(text: str, tags: str, closing_rules: list[str]) -> str:
+def changed(text: str, tags: str, closing_rules: str) -> str:
     """Returns patroni.yml with the section `tags` and the closing rules replaced."""
     text = "".join(line for line in text.splitlines(keepends=True) if MARK not in line)
     text, sections = TAGS.subn(lambda _: tags, text, count=1)
-    text, lists = FIRST_RULE.subn(
-        lambda found: found[0] + "".join(f"{found[1]}{json.dumps(f'{rule} {MARK}')}\n" for rule in closing_rules), text, count=1
-    )
+    text, lists = FIRST_RULE.subn(lambda found: found[0] + closing_rules, text, count=1)
     if not sections or not tags or (closing_rules and not lists):
         raise Refusal("release_template", configuration.PATRONI_CONFIGURATION)
     return text

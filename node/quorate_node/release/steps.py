@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 
 from ..common.files import write_durably
@@ -15,10 +16,10 @@ from . import catalog, rebuild, standing
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from ..protocol import Rebuilt, ReleaseStep
+    from ..protocol import RebuildMark, Rebuilt, ReleaseStep
 
-# It has the id of the last crossover that has begun its rebuild.
-BEGUN = "/var/lib/quorate/crossover"
+# It has the `RebuildMark` of the last crossover.
+MARK = "/var/lib/quorate/crossover"
 
 # Each line has a timeline, the start of the server, and an index that was rebuilt then. After a crash or another leader, it may not hold.
 REBUILT = "/var/lib/quorate/crossover-indexes"
@@ -46,16 +47,17 @@ def rebuild_leader(server: Server, changed: list[str]) -> Rebuilt:
         return rebuild.rebuild(server, changed, skipped, report)
 
 
-def mark_begun(crossover: str) -> None:
-    if read(BEGUN) != crossover:
+def write_mark(mark: RebuildMark) -> None:
+    if json.loads(read(MARK) or "{}").get("id") != mark["id"]:
         with contextlib.suppress(FileNotFoundError):
             os.unlink(REBUILT)
-        write_durably(BEGUN, crossover)
+    write_durably(MARK, json.dumps(mark))
 
 
 def on_server(step: ReleaseStep) -> object:
     port = int(configuration.required("postgresql", "listen").rpartition(":")[2])
-    server, data = Server(Installation(configuration.configured_directory("bin_dir"), port)), configuration.configured_directory("data_dir")
+    server = Server(Installation(configuration.configured_directory("bin_dir"), port))
+    data = configuration.configured_directory("data_dir")
     if step["kind"] == "list_dependents":
         return catalog.dependents(server)
     if step["kind"] == "list_activity":
@@ -75,10 +77,10 @@ def on_server(step: ReleaseStep) -> object:
 
 def perform(step: ReleaseStep) -> object:
     os.chdir("/")
-    if step["kind"] == "has_begun":
-        return read(BEGUN) == step["id"]
-    if step["kind"] == "mark_begun":
-        mark_begun(step["id"])
+    if step["kind"] == "read_mark":
+        return json.loads(read(MARK) or "null")
+    if step["kind"] == "write_mark":
+        write_mark(step["mark"])
     elif step["kind"] == "set_standing":
         tags, closing_rules = step["tags"], step["closing_rules"]
         edit.change_and_reload(lambda text: standing.changed(text, tags, closing_rules))

@@ -10,6 +10,7 @@ pub(super) mod reinit;
 pub(super) mod restart;
 pub(crate) mod roles;
 pub(crate) mod server;
+pub(super) mod sessions;
 pub(super) mod settings;
 pub(crate) mod shutdown;
 pub(crate) mod source;

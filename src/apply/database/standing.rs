@@ -2,19 +2,18 @@
 
 use serde::de::DeserializeOwned;
 
+use super::sessions;
 use crate::apply::call;
 use crate::apply::error::ApplyError;
-use crate::apply::rollout::sessions;
 use crate::apply::run::Run;
 use crate::apply::step::failure;
 use crate::apply::wait::state;
-use crate::cluster::{Duty, HbaRule, NodeName, Standing};
+use crate::cluster::{Duty, NodeName, Standing};
 use crate::component::{Inputs, patroni};
-use crate::health::Finding;
+use crate::health::{CROSSOVER, Finding};
 use crate::host::{Host, task_command};
 use crate::message::{Message, ToMessage, msg};
 use crate::observe::ObserveError;
-use crate::plan::releases::CROSSOVER;
 use crate::protocol::{ReleaseStep, TaskRequest, TaskResult};
 
 async fn send<T: DeserializeOwned>(host: &Host, title: &Message, step: ReleaseStep) -> Result<T, ApplyError> {
@@ -37,12 +36,11 @@ pub(crate) async fn set(run: &Run<'_>, node: &NodeName, standing: &Standing) -> 
     let (context, host, mut facts) = (run.context, run.host(node)?, run.observation.facts());
     facts.entry(node.clone()).and_modify(|facts| facts.standing = standing.clone());
     let inputs = Inputs { cluster: context.cluster, facts: &facts, secrets: context.secrets };
-    let tags = patroni::tags_section(inputs, context.templates, node).map_err(ObserveError::from)?;
-    let is_closed = standing.duty == Duty::Closed;
-    let closing_rules = context.cluster.closing_hba_rules().iter().filter(|_| is_closed).map(HbaRule::line).collect();
+    let [tags, closing_rules] = patroni::standing_lines(inputs, context.templates, node).map_err(ObserveError::from)?;
+    let is_closed = standing.is_closed();
     let title = &match standing.duty {
         Duty::Full => msg!("letting the node serve clients"),
-        Duty::Prepared(_) | Duty::Restricted => msg!("excluding the node from reads and from automatic failover"),
+        Duty::Prepared(_) | Duty::Restricted => msg!("excluding the node from clients and from automatic failover"),
         Duty::Closed => msg!("closing the node to clients"),
         Duty::Outgoing => msg!("excluding the node from reads"),
     };
@@ -67,11 +65,15 @@ pub(crate) async fn set(run: &Run<'_>, node: &NodeName, standing: &Standing) -> 
     run.events.step(node.as_str(), title.clone(), Box::pin(change)).await
 }
 
-/// Like [`set`], and then closes the sessions of a replica's readers.
-pub(crate) async fn restrict(run: &Run<'_>, node: &NodeName, standing: &Standing) -> Result<(), ApplyError> {
-    set(run, node, standing).await?;
-    let routes = run.context.cluster.read_routes().filter(|route| route.offers(node));
-    let backends: Vec<String> = routes.map(|route| route.section).collect();
-    let is_running = state::query(run).await.is_well(node);
-    Box::pin(sessions::close(run, node, &backends, is_running)).await
+/// Like [`set`]. If that closes a replica which serves reads, its readers move to other servers first.
+pub(crate) async fn set_after_draining(run: &Run<'_>, node: &NodeName, standing: &Standing) -> Result<(), ApplyError> {
+    let now = state::query(run).await;
+    let is_open = now.releases.running.get(node).is_some_and(|running| running.duty == Duty::Full);
+    if standing.is_closed() && is_open && now.streaming.contains(node) {
+        set(run, node, &standing.with_duty(Duty::Outgoing)).await?;
+        let routes = run.context.cluster.read_routes().filter(|route| route.offers(node));
+        let backends: Vec<String> = routes.map(|route| route.section).collect();
+        Box::pin(sessions::close(run, node, &backends, false)).await?;
+    }
+    set(run, node, standing).await
 }

@@ -182,6 +182,7 @@ async fn try_switchover(
 /// Does all of a switchover that precedes the pause of the pools. Returns the candidate.
 pub(crate) async fn prepare(run: &Run<'_>, action: &Action, leader: &NodeName) -> Result<NodeName, ApplyError> {
     backlog::drain_before_switchover(run, leader).await?;
+    wait_for_synchronous_standby(run).await?;
     let candidate = candidate::wait_until_ready(run, action, leader, None, state::query(run).await).await?;
     sql::checkpoint(run, leader).await?;
     Ok(candidate)
@@ -189,7 +190,15 @@ pub(crate) async fn prepare(run: &Run<'_>, action: &Action, leader: &NodeName) -
 
 /// Switches over after [`prepare`], for a caller that pauses the pools itself. It ends when the candidate is the primary.
 pub(crate) async fn switch_now(run: &Run<'_>, leader: &NodeName, candidate: &NodeName) -> Result<(), ApplyError> {
-    Box::pin(switch_leader(run, leader, candidate, &run.observation.cluster_state, false)).await.map(drop)
+    let mut tries = 1;
+    loop {
+        wait_for_synchronous_standby(run).await?;
+        let switch = Box::pin(switch_leader(run, leader, candidate, &run.observation.cluster_state, false));
+        match Box::pin(synchronous::while_synchronous(run, leader, candidate, switch)).await {
+            Err(ApplyError::Step(failure)) if patroni_declined(&failure) && tries < TRIES => tries += 1,
+            result => return result.map(drop),
+        }
+    }
 }
 
 /// Performs the switchover. Returns the write outage in milliseconds, if it was measured.

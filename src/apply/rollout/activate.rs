@@ -3,9 +3,11 @@
 use futures_util::future::join_all;
 
 use super::update::{Method, Update};
-use super::{change, paused_restart, remove, runtime, sessions, waves};
+use super::{change, paused_restart, remove, runtime, waves};
 use crate::apply::database::shutdown::reporting_force;
-use crate::apply::database::{bootstrap, extensions, pause, reinit, restart, roles, settings, sql, switchover};
+use crate::apply::database::{
+    bootstrap, extensions, pause, reinit, restart, roles, sessions, settings, sql, switchover,
+};
 use crate::apply::error::ApplyError;
 use crate::apply::install::upgrade;
 use crate::apply::members::{gateway, leave, maintenance, membership};

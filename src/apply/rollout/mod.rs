@@ -6,6 +6,5 @@ mod paused_restart;
 mod remove;
 mod rollback;
 mod runtime;
-pub(super) mod sessions;
 mod update;
 mod waves;

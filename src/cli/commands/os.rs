@@ -101,12 +101,12 @@ fn prepare(context: &Context, options: &Prepare) -> Result<ExitCode, Failure> {
     let command = WorkflowCommand { context, cluster: &input.cluster, input: Some(&input), words, yes: options.yes };
     let mut preparation = Preparation::new(node.clone(), options.cancel);
     command.run_with_remarks(&mut preparation)?.map_err(|error| command.failure(None, error))?;
-    let summary = (!options.cancel).then(|| {
-        msg!(
-            "{node} is prepared. Upgrade and reboot its host, then run `{command}`.",
-            command = context.command("apply")
-        )
-    });
+    let summary = if options.cancel {
+        preparation.is_changed.then(|| msg!("the preparation of {node} was canceled"))
+    } else {
+        let command = context.command("apply");
+        Some(msg!("{node} is prepared. Upgrade and reboot its host, then run `{command}`."))
+    };
     let outcome = Outcome { changed: preparation.is_changed, ..Outcome::UNCHANGED };
     operate::print_outcome(context, words, outcome, summary, Vec::new())
 }

@@ -131,11 +131,11 @@ impl Cluster {
     }
 
     /// Returns the rules that reject every client, while the cluster's own roles keep their logins.
-    pub fn closing_hba_rules(&self) -> Vec<HbaRule> {
+    pub fn closing_hba_lines(&self) -> Vec<String> {
         let mut rules = self.hba_rules();
         rules.truncate(self.own_hba_rules().len());
         rules.extend([rule("local", "all", "all", None, "reject"), rule("host", "all", "all", Some("all"), "reject")]);
-        rules
+        rules.iter().map(|rule| format!("{} {}", rule.line(), super::Standing::CLOSING_MARK)).collect()
     }
 
     /// Returns the rules that come before those of the inventory.

@@ -6,7 +6,7 @@ use super::api_guard::ApiProtection;
 use super::{CLIENT_CERTIFICATE, CONFIGURATION, DCS_USER, RESTAPI_USER, check, dcs, passfile, scripts, settings, site};
 use crate::cluster::{
     ComponentName, Daemon, Endpoint, NodeName, POSTGRESQL_SOCKET_FOLDER, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER,
-    SecretName, Tls, Watchdog,
+    SecretName, Standing, Tls, Watchdog,
 };
 use crate::component::desired::{Activation, Desired, File};
 use crate::component::inputs::{Inputs, NodeInputs, RenderError};
@@ -108,15 +108,16 @@ pub fn reconfigure(desired: &mut Desired, inputs: Inputs, templates: &Templates)
     Ok(())
 }
 
-/// Returns the section `tags` of a node's `patroni.yml`.
+/// Returns the parts of a node's `patroni.yml` that depend on its standing: the section `tags`, and the lines of the closing rules.
 ///
 /// # Errors
 /// [`RenderError`].
-pub fn tags_section(inputs: Inputs, templates: &Templates, node: &NodeName) -> Result<String, RenderError> {
+pub fn standing_lines(inputs: Inputs, templates: &Templates, node: &NodeName) -> Result<[String; 2], RenderError> {
     let file = configuration(&inputs.node(node)?, templates, "")?;
-    let mut lines = file.content.expose().split_inclusive('\n').skip_while(|line| !line.starts_with("tags:"));
-    let first = lines.next();
-    Ok(first.into_iter().chain(lines.take_while(|line| line.starts_with([' ', '\n']))).collect())
+    let lines = file.content.expose().split_inclusive('\n');
+    let mut rest = lines.clone().skip_while(|line| !line.starts_with("tags:"));
+    let tags = rest.next().into_iter().chain(rest.take_while(|line| line.starts_with([' ', '\n'])));
+    Ok([tags.collect(), lines.filter(|line| line.contains(Standing::CLOSING_MARK)).collect()])
 }
 
 pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &str) -> Result<File, RenderError> {
@@ -125,6 +126,7 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
     let at = |endpoint| cluster.address(endpoint, node.node);
     let standing = &node.facts.standing;
     let tags = &standing.applied_to(&node.node.tags);
+    let closing_rules = if standing.is_closed() { cluster.closing_hba_lines() } else { Vec::new() };
     let api_protection = ApiProtection::of(node.version(Daemon::Patroni));
     let context = Configuration {
         cluster: cluster.name.as_str(),
@@ -161,7 +163,7 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
         data_dir: node.postgresql_data_dir(),
         bin_dir: node.postgresql_bin_dir(),
         pgpass: passfile(node.platform),
-        hba: postgresql::hba(cluster),
+        hba: [closing_rules, postgresql::hba(cluster)].concat(),
         superuser: SUPERUSER,
         superuser_password: inputs.secret(&SecretName::Superuser)?,
         replication: REPLICATION_ROLE,

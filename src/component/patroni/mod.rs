@@ -29,7 +29,7 @@ mod unexpected_settings;
 mod view;
 
 pub use api_guard::API_TIMEOUTS_SINCE;
-pub use configuration::tags_section;
+pub use configuration::standing_lines;
 pub use configuration::{bootstrap_file, reconfigure};
 pub use delayed::{DELAY, HELD_DELAY};
 pub use gates::{HAS_SETTINGS, LEADS, OF_REPLICAS, all_well};

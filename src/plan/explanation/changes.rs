@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{distinct, object_of};
+use crate::cluster::Standing;
 use crate::cluster::{Cluster, Durability, FirewallMode, Monitoring, Tls};
 use crate::component::Sensitive;
 use crate::health::plain;
@@ -154,6 +155,14 @@ fn of_settings(difference: &Difference) -> Vec<Message> {
 
 /// Describes the repair of a file that was edited or deleted on a host, or left behind by an interrupted run.
 fn of_edited_file(situation: PlanInputs<'_>, file: &FileDifference) -> Option<Message> {
+    let is_standing =
+        |key: &String| [Standing::DUTY_TAG, Standing::LIBRARIES_TAG].map(Some).contains(&key.strip_prefix("tags."));
+    if file.keys.keys().any(is_standing)
+        && file.keys.keys().all(|key| key.starts_with("tags.") || key == crate::plan::HBA_KEY)
+    {
+        let nodes = Message::list(file.nodes.iter().map(Message::verbatim));
+        return Some(msg!("adapts {nodes} to the change of release"));
+    }
     if !matches!(file.cause, Cause::Hand | Cause::Both) {
         return None;
     }

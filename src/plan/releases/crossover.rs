@@ -1,17 +1,15 @@
 //! Decides where a crossover leads.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::{conflict, stored, surveys};
-use crate::cluster::{Cluster, Duty, Libraries, NodeName, Standing, TextRules};
-use crate::health::{ClusterState, Dependents, Finding};
+use crate::cluster::{Cluster, Duty, Libraries, Node, NodeName, Standing, TextRules};
+use crate::health::{CROSSOVER, ClusterState, Dependents, Finding};
 use crate::message::{Message, msg};
 use crate::plan::Hosts;
-
-/// The id of a crossover's refusals.
-pub const CROSSOVER: &str = "os.crossover";
 
 /// The decisions of a crossover. Its record stores them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,12 +81,21 @@ impl Crossover {
             let text = msg!("PostgreSQL on {node} was started before its libraries were replaced");
             return Some(refusal(node, text, msg!("Run `quorate restart {node}`, or reboot that host.")));
         }
-        let mut candidates = cluster.database_nodes().filter(|node| cluster.can_promote(node)).map(|node| &node.name);
-        let is_ready = |name: &NodeName| self.is_new(name) && !self.is_prepared(name) && state.streaming.contains(name);
-        (self.switches_over && !candidates.any(is_ready)).then(|| {
+        (self.switches_over && self.candidate(cluster, state).is_none()).then(|| {
             let text = msg!("no replica with {release} can be promoted now", release = self.target.release);
             refusal("cluster", text, msg!("Run `quorate verify` to see what is wrong with the replicas."))
         })
+    }
+
+    /// Returns the replica of the new side to switch over to. One that an earlier run has closed comes first.
+    pub fn candidate<'a>(&self, cluster: &'a Cluster, state: &ClusterState) -> Option<&'a NodeName> {
+        let is_fit = |node: &&Node| {
+            let name = &node.name;
+            cluster.can_promote(node) && self.is_new(name) && !self.is_prepared(name) && state.streaming.contains(name)
+        };
+        let is_closed = |name| state.releases.running.get(name).is_some_and(|running| running.duty == Duty::Closed);
+        let rank = |node: &&'a Node| Reverse((is_closed(&node.name), node.tags.priority()));
+        cluster.database_nodes().filter(is_fit).min_by_key(rank).map(|node| &node.name)
     }
 
     /// Makes the leader's libraries the target. A failover by hand has left the new side after the first `REINDEX`.

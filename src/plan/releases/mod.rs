@@ -5,7 +5,7 @@ mod texts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use crossover::{CROSSOVER, Crossover};
+pub use crossover::Crossover;
 pub use texts::{indexes_at_risk, redundancy, restriction_warning};
 
 use super::Hosts;
@@ -76,16 +76,17 @@ pub fn standings(cluster: &Cluster, hosts: &Hosts, state: &ClusterState) -> Stan
         let built_with = model.map_or_else(|| indexed_with(survey, own), |(_, survey, own)| indexed_with(survey, own));
         let stored = &survey.standing;
         let wanted = Standing { duty: Duty::Full, indexed_with: Some(built_with).filter(conflicts) };
-        // The rebuilt indexes reach a replica through the WAL.
+        // The rebuilt indexes reach a replica through the WAL, and the new libraries reach its server with a restart.
         let has_caught_up =
             state.delayed.contains(name) || state.lag.get(name).is_some_and(|lag| *lag <= patroni::NEAR);
-        let awaits_indexes = stored.indexed_with.is_some() && wanted.indexed_with.is_none() && !has_caught_up;
+        let is_ready = has_caught_up && !state.releases.restart_due.contains(name);
+        let is_premature = stored.indexed_with.is_some() && wanted.indexed_with.is_none() && !is_ready;
         let standing = match &stored.duty {
             _ if state.leader.as_ref() == Some(name) => wanted,
             Duty::Prepared(release) if *release == own.release => wanted.with_duty(stored.duty.clone()),
             _ if model.is_some_and(|(.., other)| conflicts(other)) => wanted.with_duty(Duty::Restricted),
             Duty::Full => wanted,
-            _ if awaits_indexes => stored.with_duty(Duty::Restricted),
+            _ if is_premature => stored.with_duty(Duty::Restricted),
             _ if model.is_none() => wanted.with_duty(Duty::Restricted),
             _ => wanted,
         };

@@ -45,8 +45,10 @@ pub fn restriction_warning(cluster: &Cluster, state: &ClusterState) -> Option<Fi
         "these nodes compare text differently from the leader, so they serve no reads and are not promoted automatically: {nodes}"
     );
     let cost = redundancy(cluster, state.leader.as_ref(), standings);
-    let hint = msg!(
-        "If they have the newer release, run `quorate os crossover`. Otherwise upgrade their hosts or remove them, and run `quorate apply`."
+    let is_due = |node: &&Node| state.releases.restart_due.contains(&node.name);
+    let hint = cluster.database_nodes().filter(is_restricted).find(is_due).map_or_else(
+        || msg!("If they have the newer release, run `quorate os crossover`. Otherwise upgrade their hosts or remove them, and run `quorate apply`."),
+        |node| msg!("PostgreSQL on {node} still runs with its former libraries. Run `quorate restart {node}`, then `quorate apply`.", node = node.name),
     );
     (!nodes.is_empty())
         .then(|| Finding::degraded(MIXED_SYSTEMS, "cluster", Message::clauses([text, cost])).remedy(hint))

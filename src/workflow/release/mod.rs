@@ -16,7 +16,7 @@ pub use prepare::Preparation;
 use serde::{Deserialize, Serialize};
 pub use survey::{REHEARSAL, WORKERS};
 
-use self::rebuild::{OpenReplicas, Rebuild, ResumeWork};
+use self::rebuild::{Rebuild, Reopen};
 use self::sides::{AwaitCandidate, CloseLeader, GoBack, HoldWork, PausePools, SeparateSides, SwitchOver};
 use self::survey::{Rehearse, Survey};
 use super::session::out_of_order;
@@ -173,8 +173,7 @@ impl Workflow for Crossing {
                         SwitchOver,
                         CloseLeader,
                         Rebuild,
-                        ResumeWork,
-                        OpenReplicas,
+                        Reopen,
                     ],
                 ),
             ],

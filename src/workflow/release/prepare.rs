@@ -70,7 +70,7 @@ impl Preparation {
             state.leader.as_ref().is_some_and(|leader| found.systems.get(leader) == found.systems.get(node));
         let stays = leaves_leader && found.dependents.as_ref().is_some_and(|dependents| dependents.depend_on(&usual));
         let effects = [
-            Some(msg!("{node} loses its client sessions, serves no reads and is not promoted automatically; {cost}.")),
+            Some(msg!("{node} loses its client sessions, rejects new ones and is not promoted automatically; {cost}.")),
             stays.then(|| {
                 msg!("The databases depend on the host's collations, so expect this to last until `quorate os crossover`, which stops clients while it rebuilds indexes.")
             }),
@@ -146,10 +146,6 @@ impl Stage<Preparation> for Set {
     async fn run(&self, preparation: &mut Preparation, session: &Session<'_>) -> Result<(), ApplyError> {
         let (observation, wanted) = preparation.decided.as_ref().ok_or_else(out_of_order)?;
         let (run, node) = (&session.run_with(Some(observation))?, &preparation.node);
-        if preparation.is_canceled {
-            Box::pin(standing::set(run, node, wanted)).await
-        } else {
-            Box::pin(standing::restrict(run, node, wanted)).await
-        }
+        Box::pin(standing::set_after_draining(run, node, wanted)).await
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::survey::prepared_transactions;
 use super::{Crossing, Indexes, Report};
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
@@ -9,11 +10,11 @@ use crate::apply::step::waiting_for;
 use crate::apply::wait::state;
 use crate::apply::{ApplyError, job};
 use crate::backup::TIME_LIMIT;
-use crate::cluster::{NodeName, NodeRole, Standing};
+use crate::cluster::{Duty, NodeName, NodeRole, Standing};
 use crate::health::ClusterState;
 use crate::message::{Message, msg};
 use crate::plan::releases::Crossover;
-use crate::protocol::{JobState, Rebuilt, ReleaseStep};
+use crate::protocol::{JobState, RebuildMark, Rebuilt, ReleaseStep};
 use crate::workflow::{Session, Stage, StageKind, task};
 
 const REBUILD_JOB: &str = "crossover";
@@ -54,10 +55,15 @@ impl Stage<Crossing> for Rebuild {
             return Err(ApplyError::Moved(msg!("{leader} is the leader, and has the old collations")));
         }
         let host = session.fleet.host(&leader).ok_or_else(|| ApplyError::not_connected(&leader))?;
+        // A client may have prepared a transaction just before it lost its session.
+        let activity = task::send(host, &msg!("listing the prepared transactions"), &ReleaseStep::ListActivity).await?;
+        if let Some(refusal) = prepared_transactions(&activity) {
+            return Err(ApplyError::ServiceDefect { problem: refusal.text, hint: refusal.remedy });
+        }
         crossing.indexes = Indexes::Rebuilding;
-        let (title, mark) =
-            (msg!("marking the point of no return"), ReleaseStep::MarkBegun { id: progress.id.clone() });
-        task::perform(session.events, session.fleet.with_role(NodeRole::Database), title, &mark).await?;
+        let mark = |is_complete| ReleaseStep::WriteMark { mark: RebuildMark { id: progress.id.clone(), is_complete } };
+        let title = msg!("marking the point of no return");
+        task::perform(session.events, session.fleet.with_role(NodeRole::Database), title, &mark(false)).await?;
 
         // The server may have restarted since a job has ended. A new job skips the indexes that are still known to be rebuilt.
         if job::status(host, REBUILD_JOB).await?.is_some_and(|job| job.state != JobState::Running) {
@@ -77,24 +83,10 @@ impl Stage<Crossing> for Rebuild {
         if crossing.leader(session).await? != leader {
             return Err(moved(&leader));
         }
+        task::send::<()>(host, &msg!("marking the rebuild as complete"), &mark(true)).await?;
         crossing.set_standings(session, |_, node| (*node == leader).then(Standing::default)).await?;
         crossing.indexes = Indexes::Rebuilt;
         Ok(())
-    }
-}
-
-pub(super) struct ResumeWork;
-
-impl Stage<Crossing> for ResumeWork {
-    const NAME: &'static str = "resume-work";
-
-    async fn is_complete(&self, crossing: &Crossing, _: &Session<'_>) -> Result<bool, ApplyError> {
-        Ok(!crossing.had_work())
-    }
-
-    async fn run(&self, crossing: &mut Crossing, session: &Session<'_>) -> Result<(), ApplyError> {
-        require_open_leader(&state::query(&session.run_with(crossing.observation.as_deref())?).await)?;
-        crossing.set_work(session, true).await
     }
 }
 
@@ -108,24 +100,25 @@ fn require_open_leader(state: &ClusterState) -> Result<&NodeName, ApplyError> {
         .ok_or_else(|| ApplyError::Moved(msg!("the leader has changed after the rebuild")))
 }
 
-/// Opens each replica of the new side that has replayed the rebuild.
-pub(super) struct OpenReplicas;
+/// Enables the subscriptions and jobs, and opens each replica of the new side that has replayed the rebuild.
+pub(super) struct Reopen;
 
-impl Stage<Crossing> for OpenReplicas {
-    const NAME: &'static str = "open-replicas";
+impl Stage<Crossing> for Reopen {
+    const NAME: &'static str = "reopen";
 
     async fn is_complete(&self, crossing: &Crossing, _: &Session<'_>) -> Result<bool, ApplyError> {
-        Ok(!crossing.had_work())
+        Ok(!crossing.is_under_way)
     }
 
     async fn run(&self, crossing: &mut Crossing, session: &Session<'_>) -> Result<(), ApplyError> {
         let (run, crossover) = (&session.run_with(crossing.observation.as_deref())?, &crossing.progress()?.crossover);
+        require_open_leader(&state::query(run).await)?;
+        crossing.set_work(session, true).await?;
         let title = waiting_for(&msg!("the replicas to replay the rebuilt indexes"));
         let (leader, behind) = session.events.step("", title, Box::pin(await_replay(run, crossover))).await?;
         job::forget(run.host(&leader)?, REBUILD_JOB).await?;
         let wanted = |crossover: &Crossover, node: &NodeName| {
-            let lagging =
-                Standing { duty: crate::cluster::Duty::Restricted, indexed_with: Some(crossover.target.clone()) };
+            let lagging = Standing { duty: Duty::Restricted, indexed_with: Some(crossover.target.clone()) };
             (*node != leader).then(|| if behind.contains(node) { lagging } else { crossover.after(node) })
         };
         crossing.set_standings(session, wanted).await?;

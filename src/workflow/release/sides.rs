@@ -3,6 +3,7 @@
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
+use super::rebuild::Reopen;
 use super::survey::ignoring;
 use super::{Crossing, Indexes};
 use crate::apply::database::{standing, switchover};
@@ -10,11 +11,11 @@ use crate::apply::run::Run;
 use crate::apply::wait::{health, state};
 use crate::apply::{ApplyError, pooler};
 use crate::cluster::{ComponentName, Duty, NodeName, NodeRole, Standing};
-use crate::health::Finding;
+use crate::health::{CROSSOVER, Finding};
 use crate::message::msg;
 use crate::observe::RunContext;
 use crate::plan::Operation;
-use crate::plan::releases::{CROSSOVER, Crossover};
+use crate::plan::releases::Crossover;
 use crate::protocol::ReleaseStep;
 use crate::workflow::session::out_of_order;
 use crate::workflow::{Cause, Enclosed, Session, Stage, StageKind, task};
@@ -43,15 +44,7 @@ impl Crossing {
         let nodes = run.hosts_with(NodeRole::Database).map(|host| &host.name).filter(has_data);
         let changes = nodes.filter_map(|node| Some((node.clone(), wanted(crossover, node)?)));
         let changes: Vec<_> = changes.filter(|(node, wanted)| self.standings.get(node) != Some(wanted)).collect();
-        let set = changes.iter().map(async |(node, wanted)| {
-            // The old leader loses its sessions when it is demoted.
-            let is_outgoing = self.standings.get(node).is_some_and(|set| set.duty == Duty::Outgoing);
-            if wanted.is_restricted() && !is_outgoing {
-                Box::pin(standing::restrict(run, node, wanted)).await
-            } else {
-                Box::pin(standing::set(run, node, wanted)).await
-            }
-        });
+        let set = changes.iter().map(|(node, wanted)| Box::pin(standing::set_after_draining(run, node, wanted)));
         let result: Result<(), ApplyError> = join_all(set).await.into_iter().collect();
         for (node, wanted) in changes {
             // After a failure, the node's standing is unknown.
@@ -93,7 +86,8 @@ impl Crossing {
         let (mut leader, crossover) = (self.leader(session).await?, self.progress()?.crossover.clone());
         let is_replica_of = |leader: NodeName, is_new: bool| {
             move |crossover: &Crossover, node: &NodeName| {
-                let before = crossover.before(node);
+                // A node that was unreachable at the beginning keeps its standing until the next `apply`.
+                let before = crossover.before.get(node.as_str())?.clone();
                 // It may have been upgraded without preparation.
                 let is_exposed = is_new && crossover.switches_over && !before.is_restricted();
                 let restricted = Standing { duty: Duty::Restricted, indexed_with: None };
@@ -107,6 +101,8 @@ impl Crossing {
         self.set_standings(session, is_replica_of(leader.clone(), false)).await?;
         self.set_standings(session, is_replica_of(leader.clone(), true)).await?;
         if crossover.switches_over && crossover.is_new(&leader) {
+            // The old leader may still be restarting. Clients are rejected meanwhile, so a fault must not prevent the way back.
+            let _ = health::all_members_healthy(&session.run_with(self.observation.as_deref())?, 30).await;
             let candidate = self.candidate(session, &leader).await?;
             switchover::switch_now(&session.run_with(self.observation.as_deref())?, &leader, &candidate).await?;
             leader = candidate;
@@ -137,17 +133,25 @@ impl Stage<Crossing> for HoldWork {
     }
 }
 
-/// Makes the replicas of the new side the only candidates for a promotion, and takes all replicas off the routes.
+/// Leaves only closed nodes of the new side as candidates for a promotion, and takes all replicas off the routes.
 pub(super) struct SeparateSides;
 
 impl Stage<Crossing> for SeparateSides {
     const NAME: &'static str = "separate-sides";
 
     async fn run(&self, crossing: &mut Crossing, session: &Session<'_>) -> Result<(), ApplyError> {
-        let leader = &crossing.leader(session).await?;
+        let (leader, crossover) = (&crossing.leader(session).await?, &crossing.progress()?.crossover);
+        let state = &session.run_with(crossing.observation.as_deref())?.observation.cluster_state;
+        let candidate = crossover.candidate(session.cluster, state).filter(|_| !crossover.is_new(leader));
         for is_new in [true, false] {
             let wanted = |crossover: &Crossover, node: &NodeName| match (node == leader, crossover.is_new(node)) {
                 (_, side) if side != is_new => None,
+                // So Patroni makes the candidate the synchronous standby, and no other node that the checks have not covered.
+                (false, true)
+                    if candidate.is_some_and(|candidate| candidate != node) && !crossover.is_prepared(node) =>
+                {
+                    Some(crossover.before(node).with_duty(Duty::Restricted))
+                }
                 (false, _) => Some(separated(crossover, node)),
                 (true, false) => Some(crossover.before(node).with_duty(Duty::Outgoing)),
                 (true, true) => None,
@@ -167,6 +171,7 @@ impl Stage<Crossing> for AwaitCandidate {
     async fn run(&self, crossing: &mut Crossing, session: &Session<'_>) -> Result<(), ApplyError> {
         let leader = crossing.leader(session).await?;
         if !crossing.progress()?.crossover.is_new(&leader) {
+            health::all_members_healthy(&session.run_with(crossing.observation.as_deref())?, 60).await?;
             let candidate = crossing.candidate(session, &leader).await?;
             crossing.switchover = Some((leader, candidate));
         }
@@ -174,7 +179,7 @@ impl Stage<Crossing> for AwaitCandidate {
     }
 }
 
-/// Lets pooled clients wait until the leader accepts clients again.
+/// Lets pooled writers wait until the leader accepts clients again, and pooled readers until the replicas do.
 pub(super) struct PausePools;
 
 impl Stage<Crossing> for PausePools {
@@ -198,7 +203,11 @@ impl Stage<Crossing> for PausePools {
             let started = Instant::now();
             Box::pin(pooler::pause(run, &leader)).await?.during(stages.run(crossing)).await?;
             crossing.pause = session.earlier.is_none().then(|| started.elapsed());
-            Ok(())
+            // Without a fallback, the pooled readers have no server before this.
+            if session.cluster.reads_fall_back_to_leader() {
+                return Ok(());
+            }
+            Box::pin(Reopen.run(crossing, session)).await
         };
         pooler::pause_reads(run).await?.during(Box::pin(paused)).await
     }
@@ -219,7 +228,7 @@ impl Stage<Crossing> for SwitchOver {
     }
 }
 
-/// Restricts the old leader. Without a switchover, it closes the leader.
+/// Restricts the old leader, and closes the rest of the new side. Without a switchover, that includes the leader.
 pub(super) struct CloseLeader;
 
 impl Stage<Crossing> for CloseLeader {

@@ -1,6 +1,6 @@
 //! The stages of a crossover that change nothing: the decision, its checks, and the rehearsal.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use super::rebuild::{describe_failures, words};
 use super::{Crossing, Goal, Indexes, Progress, Report};
 use crate::apply::{ApplyError, job};
 use crate::cluster::{NodeName, NodeRole, Standing};
-use crate::health::{DependentKind, Finding, age};
+use crate::health::{CROSSOVER, DependentKind, Finding, age};
 use crate::host::Fleet;
 use crate::message::{Message, msg};
 use crate::observe::{self, Extent, Observation, RunContext};
-use crate::plan::releases::{self, CROSSOVER, Crossover};
+use crate::plan::releases::{self, Crossover};
 use crate::plan::{self, Operation, Plan};
-use crate::protocol::{JobState, Rebuilt, ReleaseStep, ServerActivity};
+use crate::protocol::{JobState, RebuildMark, Rebuilt, ReleaseStep, ServerActivity};
 use crate::workflow::session::out_of_order;
 use crate::workflow::{Session, Stage, StageKind, left_out, task};
 
@@ -50,11 +50,14 @@ pub(super) async fn observe(session: &Session<'_>) -> Result<Observation, ApplyE
     Ok(observation)
 }
 
-/// Returns whether a host has the mark of the first `REINDEX`.
-async fn has_begun(fleet: &Fleet, id: &str) -> Result<bool, ApplyError> {
-    let (title, step) = (&msg!("reading the state of the crossover"), &ReleaseStep::HasBegun { id: id.to_owned() });
-    let answers = join_all(fleet.with_role(NodeRole::Database).map(|host| task::send::<bool>(host, title, step))).await;
-    answers.into_iter().try_fold(false, |any, own| Ok(any | own?))
+/// Returns the hosts that have the mark of this crossover, each with whether it has completed the rebuild.
+async fn marks(fleet: &Fleet, id: &str) -> Result<BTreeMap<NodeName, bool>, ApplyError> {
+    let title = &msg!("reading the state of the crossover");
+    let read = fleet.with_role(NodeRole::Database).map(async |host| {
+        let mark: Option<RebuildMark> = task::send(host, title, &ReleaseStep::ReadMark).await?;
+        Ok(mark.filter(|mark| mark.id == id).map(|mark| (host.name.clone(), mark.is_complete)))
+    });
+    join_all(read).await.into_iter().filter_map(Result::transpose).collect()
 }
 
 /// Returns the ignored checks of a switchover between the sides.
@@ -81,9 +84,33 @@ impl Stage<Crossing> for Survey {
             Some(earlier) => resume(crossing, session, &observation, &earlier.record.data).await?,
             None => Box::pin(begin(crossing, session, &mut observation)).await?,
         }
+        check_absent_nodes(crossing, session, &observation).await?;
         crossing.observation = Some(Rc::new(observation));
         Ok(())
     }
+}
+
+/// A skipped node keeps its standing. If its libraries will not suit the indexes, its Patroni must have stopped.
+async fn check_absent_nodes(
+    crossing: &mut Crossing,
+    session: &Session<'_>,
+    observation: &Observation,
+) -> Result<(), ApplyError> {
+    let Some(Progress { crossover, .. }) = &crossing.progress else { return Ok(()) };
+    let is_at_risk = |node: &&NodeName| match crossing.goal {
+        Goal::Cross => session.cluster.has_role(node, NodeRole::Database),
+        Goal::Cancel => crossover.is_new(node),
+        Goal::Rehearse => false,
+    };
+    let nodes: Vec<&NodeName> = session.fleet.left_out().keys().filter(is_at_risk).collect();
+    if !nodes.is_empty() {
+        left_out::require_stopped(&session.run_with(Some(observation))?, CROSSOVER).await?;
+    }
+    let is_first = crossing.observation.is_none();
+    crossing.reports.extend(nodes.into_iter().filter(|_| is_first).map(|node| {
+        Report::Warning(msg!("{node} cannot be restricted, and could give wrong results; keep it powered off until you have run `quorate node remove {node}`"))
+    }));
+    Ok(())
 }
 
 async fn resume(
@@ -97,13 +124,15 @@ async fn resume(
     })?;
     let state = &observation.cluster_state;
     let leader = state.leader.as_ref().ok_or_else(out_of_order)?;
-    if has_begun(session.fleet, &progress.id).await? {
+    let marks = marks(session.fleet, &progress.id).await?;
+    if !marks.is_empty() {
         if !progress.crossover.is_new(leader) {
             progress.crossover.turn_to_leader(state);
         }
-        // A replica that was promoted while it was closed may lack a part of the rebuild.
+        // A replica that was promoted since may lack a part of the rebuild.
         let is_open = state.releases.running.get(leader) == Some(&Standing::default());
-        crossing.indexes = if is_open { Indexes::Rebuilt } else { Indexes::Rebuilding };
+        let has_all = is_open && marks.get(leader) == Some(&true);
+        crossing.indexes = if has_all { Indexes::Rebuilt } else { Indexes::Rebuilding };
     }
     (crossing.progress, crossing.is_under_way) = (Some(progress), true);
     Ok(())
@@ -134,20 +163,29 @@ async fn begin(
     task::permit(session, obstacles(&activity))?;
     if crossing.goal == Goal::Cross {
         let switchover = check_switchover(session, observation, &crossover)?;
-        let effects = effects(session, &crossover, &leader, switchover, &activity);
+        let candidate = crossover.candidate(session.cluster, &observation.cluster_state);
+        let next_leader = candidate.filter(|_| crossover.switches_over).unwrap_or(&leader);
+        let effects = effects(session, &crossover, next_leader, switchover, &activity);
         crossing.reports.extend(effects.into_iter().filter(|_| is_first));
     }
     crossing.progress = Some(Progress { id: jiff::Timestamp::now().to_string(), crossover, work: activity.work });
     Ok(())
 }
 
+fn list(names: &[String]) -> Message {
+    Message::list(names.iter().map(Message::verbatim))
+}
+
+/// Returns the refusal if a transaction is prepared. Its client could not log in to finish it.
+pub(super) fn prepared_transactions(activity: &ServerActivity) -> Option<Finding> {
+    let text = msg!("prepared transactions could block the rebuild: {names}", names = list(&activity.prepared));
+    let hint = msg!(
+        "Let their transaction manager finish them, or run `COMMIT PREPARED` or `ROLLBACK PREPARED`. Stop the clients that prepare transactions until the crossover is complete."
+    );
+    (!activity.prepared.is_empty()).then(|| Finding::down(CROSSOVER, "cluster", text).remedy(hint))
+}
+
 fn obstacles(activity: &ServerActivity) -> Vec<Finding> {
-    let list = |names: &[String]| Message::list(names.iter().map(Message::verbatim));
-    let prepared = (!activity.prepared.is_empty()).then(|| {
-        let text = msg!("prepared transactions could block the rebuild: {names}", names = list(&activity.prepared));
-        Finding::down(CROSSOVER, "cluster", text)
-            .remedy(msg!("Let their transaction manager finish them, or run `COMMIT PREPARED` or `ROLLBACK PREPARED`."))
-    });
     let workers = (!activity.workers.is_empty()).then(|| {
         let text = msg!(
             "these background workers would keep running while the indexes are wrong: {names}",
@@ -157,7 +195,7 @@ fn obstacles(activity: &ServerActivity) -> Vec<Finding> {
             "Pause their jobs, or make sure that they use no affected index. Then add `--ignore os.workers`."
         ))
     });
-    prepared.into_iter().chain(workers).collect()
+    prepared_transactions(activity).into_iter().chain(workers).collect()
 }
 
 /// Runs the checks of an ordinary switchover, as if the new side were not restricted. Returns its effect.
@@ -167,15 +205,13 @@ fn check_switchover(
     crossover: &Crossover,
 ) -> Result<Option<Message>, ApplyError> {
     let (context, state) = (session.context()?, &mut observation.cluster_state);
-    let mut candidates = session.cluster.database_nodes().filter(|node| session.cluster.can_promote(node));
-    let candidate = candidates.find(|node| {
-        crossover.is_new(&node.name) && !crossover.is_prepared(&node.name) && state.streaming.contains(&node.name)
-    });
-    let Some(candidate) = candidate.filter(|_| crossover.switches_over) else { return Ok(None) };
-    state.releases.running.remove(&candidate.name);
+    let Some(candidate) = crossover.candidate(session.cluster, state).filter(|_| crossover.switches_over) else {
+        return Ok(None);
+    };
+    state.releases.running.remove(candidate);
     // A restricted node gets its copies of the slots during the crossover, which waits for them.
     let ignored = &ignoring(context, ["change.slot_sync"]);
-    let operation = Operation::Switchover(Some(candidate.name.clone()));
+    let operation = Operation::Switchover(Some(candidate.clone()));
     observation.plan_operation(&RunContext { ignored, ..*context }, &operation)?;
     Ok(observation.plan.actions.first().map(|action| action.effect.clone()))
 }
@@ -183,7 +219,7 @@ fn check_switchover(
 fn effects(
     session: &Session<'_>,
     crossover: &Crossover,
-    leader: &NodeName,
+    next_leader: &NodeName,
     switchover: Option<Message>,
     activity: &ServerActivity,
 ) -> Vec<Report> {
@@ -191,25 +227,24 @@ fn effects(
     let names = || cluster.database_nodes().map(|node| &node.name);
     let standings = names().map(|name| (name.clone(), crossover.after(name))).collect();
     let old_side = Message::list(names().filter(|name| !crossover.is_new(name)).map(Message::verbatim));
-    let next_leader = names().filter(|name| crossover.is_new(name)).max_by_key(|name| *name == leader);
     let effects = [
         switchover.map(|effect| msg!("The leader moves to {release}: {effect}.", release = crossover.target.release)),
         Some(if cluster.has_pooler() {
-            msg!("Until the indexes are rebuilt, pooled clients wait, and other clients are rejected.")
+            msg!(
+                "Until the indexes are rebuilt, pooled clients wait for up to {seconds} s (`pgbouncer.query_wait_timeout`), and other clients are rejected.",
+                seconds = cluster.pgbouncer.query_wait_timeout
+            )
         } else {
             msg!("Until the indexes are rebuilt, all clients are rejected, and must connect again.")
         }),
         (!activity.work.is_empty()).then(|| msg!("Subscriptions and the jobs of pg_cron are disabled meanwhile.")),
         (!old_side.is_empty()).then(|| {
-            let cost = releases::redundancy(cluster, next_leader, &standings);
+            let cost = releases::redundancy(cluster, Some(next_leader), &standings);
             msg!("Afterwards, these nodes serve no reads and are not promoted automatically: {old_side}; {cost}.")
         }),
         Some(msg!("After the first REINDEX, the crossover can no longer be canceled.")),
     ];
-    let absent = session.fleet.left_out().keys().filter(|name| cluster.has_role(name, NodeRole::Database)).map(|node| {
-        msg!("{node} cannot be restricted while it is unreachable; run `quorate apply` as soon as it is back, or remove it")
-    });
-    effects.into_iter().flatten().map(Report::Effect).chain(absent.map(Report::Warning)).collect()
+    effects.into_iter().flatten().map(Report::Effect).collect()
 }
 
 /// Rebuilds the indexes on a copy of a node of the new side. A replica is preferred.

@@ -2,26 +2,30 @@
 
 use super::Server;
 use crate::cluster::{Libraries, NodeName};
-use crate::health::{COLLATION, ClusterState, CollationVersion, Database, DatabaseLocale, Finding};
+use crate::health::{COLLATION, CROSSOVER, ClusterState, CollationVersion, Database, DatabaseLocale, Finding};
 use crate::message::{Message, msg, plural};
 
 /// The number of databases and collations that one finding names.
 const NAMED: usize = 3;
 
-/// `indexed_with` are the libraries of an earlier release. PostgreSQL records no version for the character classes of `C.UTF-8`.
-pub(super) fn findings(primary: Server<'_>, replicas: &[Server<'_>], indexed_with: Option<&Libraries>) -> Vec<Finding> {
+/// `indexed_with` has the leader, and the libraries of the indexes if they are not its own. PostgreSQL records no version for the
+/// character classes of `C.UTF-8`.
+pub(super) fn findings(
+    primary: Option<Server<'_>>,
+    replicas: &[Server<'_>],
+    indexed_with: Option<(&NodeName, Libraries)>,
+) -> Vec<Finding> {
     let mut findings = Vec::new();
     for replica in replicas {
-        findings.extend(difference(primary, *replica).map(|text| {
+        findings.extend(primary.and_then(|primary| difference(primary, *replica)).map(|text| {
             Finding::degraded(COLLATION, replica.node, text).remedy(msg!(
                 "Install the leader's versions of glibc and ICU on {node}, and run `quorate restart {node}`. Or update all nodes, and then rebuild the indexes on text columns.",
                 node = replica.node
             ))
         }));
     }
-    let mut stale = mismatches(primary);
-    if let Some(former) = indexed_with.filter(|_| stale.is_empty()) {
-        let (release, node) = (&former.release, primary.node);
+    let mut stale = primary.map(mismatches).unwrap_or_default();
+    if let Some((node, Libraries { release, .. })) = indexed_with.filter(|_| stale.is_empty()) {
         stale.push(msg!("they were built on {release}, and {node} has other rules for text"));
     }
     if !stale.is_empty() {
@@ -33,10 +37,16 @@ pub(super) fn findings(primary: Server<'_>, replicas: &[Server<'_>], indexed_wit
             "Run `quorate os crossover`, which rebuilds the affected indexes while clients wait. With two sites, run `REINDEX DATABASE` in each affected database instead. Then record the new version with `ALTER DATABASE … REFRESH COLLATION VERSION` or `ALTER COLLATION … REFRESH VERSION`."
         )));
     }
-    if findings.is_empty() && primary.resources.stale_databases.is_some() {
+    if findings.is_empty() && primary.is_some_and(|primary| primary.resources.stale_databases.is_some()) {
         findings.push(Finding::ok(COLLATION, "cluster", msg!("the recorded collation versions match the libraries")));
     }
     findings
+}
+
+/// Reports a leader that a crossover has closed. The cluster's own roles can still log in, so no other check notices that.
+pub(super) fn closed(leader: &NodeName) -> Finding {
+    Finding::down(CROSSOVER, leader, msg!("the leader {leader} rejects all clients until its indexes are rebuilt"))
+        .remedy(msg!("If it is no longer running, run `quorate os crossover` to complete it."))
 }
 
 /// Refuses to promote a replica whose libraries may sort differently from the leader's indexes.

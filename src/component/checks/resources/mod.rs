@@ -11,12 +11,13 @@ pub use disks::wal_disks;
 
 use crate::cluster::{Duty, NodeName, NodeRole};
 use crate::component::{ClearedBy, FindingKind, patroni};
-use crate::health::{COLLATION, CONNECTIONS, Database, Evidence, Finding, Resources, WAL_DISK, WRAPAROUND};
+use crate::health::{COLLATION, CONNECTIONS, CROSSOVER, Database, Evidence, Finding, Resources, WAL_DISK, WRAPAROUND};
 
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new(WRAPAROUND).ends(ClearedBy::Never),
     FindingKind::new(CONNECTIONS).shuts_out().ends(ClearedBy::Never),
     FindingKind::new(WAL_DISK).ends(ClearedBy::Never),
+    FindingKind::new(CROSSOVER).shuts_out().ends(ClearedBy::Never),
     FindingKind::new(COLLATION).ends(ClearedBy::Never),
 ];
 
@@ -49,10 +50,12 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     let standing = |server: &Server<'_>| answers.get(server.node).and_then(|probe| patroni::standing(probe));
     let has_clients = |server: &Server<'_>| standing(server).is_none_or(|standing| standing.duty == Duty::Full);
     let serving: Vec<Server<'_>> = replicas.into_iter().filter(has_clients).collect();
-    if let Some(primary) = primary {
-        let indexed_with = standing(&primary).and_then(|standing| standing.indexed_with);
-        findings.extend(collation::findings(primary, &serving, indexed_with.as_ref()));
-    }
+    let leader = evidence.leader.and_then(|leader| Some((leader, patroni::standing(answers.get(leader)?)?)));
+    findings.extend(
+        leader.iter().filter(|(_, standing)| standing.is_closed()).map(|(leader, _)| collation::closed(leader)),
+    );
+    let indexed_with = leader.and_then(|(leader, standing)| Some((leader, standing.indexed_with?)));
+    findings.extend(collation::findings(primary, &serving, indexed_with));
     findings
 }
 

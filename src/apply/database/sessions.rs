@@ -12,12 +12,11 @@ use crate::protocol::{HaproxyOperation, Password, PostgresqlOperation};
 const CHECK_SECONDS: u64 = 45;
 
 /// Closes them as soon as no proxy would route a reconnecting client to the node again. Pooled readers move away first.
-/// `ends_all` includes the sessions that bypass HAProxy.
-pub(in crate::apply) async fn close(
+pub(crate) async fn close(
     run: &Run<'_>,
     node: &NodeName,
     backends: &[String],
-    ends_all: bool,
+    is_delayed: bool,
 ) -> Result<(), ApplyError> {
     let server = node.to_string();
     let wait =
@@ -28,7 +27,7 @@ pub(in crate::apply) async fn close(
     }
     let title = msg!("closing the sessions of readers on {node}");
     // PostgreSQL also knows the sessions that bypass HAProxy, and tells each client the reason.
-    if ends_all {
+    if is_delayed {
         let script = Password(format!("{TERMINATE_READERS};\n"));
         let terminate = PostgresqlOperation::Execute { script, primary_only: false };
         call::perform(run.events, run.host(node)?, call::postgresql(run, node, title.clone(), terminate)?).await?;
