@@ -27,7 +27,7 @@ const ODD_PATH: &str = "-my 'db' \"本番\" $HOME `id` -i x; a\\b & (c)!.yml";
 const GAP: &str = "\u{1}";
 
 /// Values for a gap. A command is correct if it parses with one of them in each gap.
-const VALUES: [&str; 5] = ["db02", "", "3", "3.6.15", "-- -c 'TABLE t'"];
+const VALUES: [&str; 6] = ["db02", "", "3", "3.6.15", "adopt.hba", "-- -c 'TABLE t'"];
 
 /// Words that the user replaces.
 const PLACEHOLDERS: [&str; 6] = ["N", "GENERATION", "RELEASE", "SECONDS", "VERSION", "秒数"];
