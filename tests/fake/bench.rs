@@ -99,7 +99,13 @@ impl Bench {
 
     /// Puts every program that the inventory asks for into the cache; the settings that it asks for.
     pub(crate) fn fill(&self) -> Value {
-        let (wanted, facts) = (self.desired(), self.facts());
+        self.fill_for(&self.facts())
+    }
+
+    /// Like [`Self::fill`], for other hosts.
+    pub(crate) fn fill_for(&self, facts: &BTreeMap<NodeName, Facts>) -> Value {
+        let wanted =
+            desired(&Inputs { cluster: &self.cluster, facts, secrets: &self.secrets }, &self.templates).unwrap();
         for (name, node) in &wanted.nodes {
             for program in &node.programs {
                 let recipe = Recipe::of(program, &facts[name].os, facts[name].arch, &self.catalogue).unwrap();

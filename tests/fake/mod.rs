@@ -15,6 +15,7 @@ mod patroni;
 mod pooler;
 mod probe;
 mod promotion;
+mod release;
 mod removal_view;
 mod restore;
 mod roles;
@@ -38,6 +39,7 @@ pub(crate) use promotion::Slow;
 use quorate::cluster::{Cluster, NodeName, NodeRole};
 use quorate::host::{Answer, Call, Command, Fleet, Hold, Host, HostError, Output, Transport};
 use quorate::protocol::{JobState, Request, Response};
+pub(crate) use release::{Indexes, is_release_query};
 pub(crate) use restore::{Data, RestoreNode, task_of};
 use serde_json::Value;
 pub(crate) use site::SOURCE_CHECKPOINT;
@@ -174,6 +176,7 @@ pub(crate) struct World {
     pub(crate) upgrades: upgrade::Upgrades,
     pub(crate) site: site::Site,
     adoption: Option<adoption::Adoption>,
+    releases: Option<release::Releases>,
     /// Hosts without power.
     off: BTreeSet<NodeName>,
     /// What was seen and must not be.
@@ -369,6 +372,7 @@ impl Shared {
             upgrades: upgrade::Upgrades::default(),
             site: site::Site::default(),
             adoption: None,
+            releases: None,
             off: BTreeSet::new(),
             violations: Vec::new(),
             serving: false,
@@ -582,7 +586,9 @@ impl World {
         if self.lacks_service(name, command) {
             return (1, String::new(), Duration::ZERO);
         }
-        let done = self.adoption_command(name, command).unwrap_or_else(|| self.act(name, command));
+        let done = self.adoption_command(name, command).or_else(|| self.release_command(name, command));
+        let done = done.unwrap_or_else(|| self.act(name, command));
+        self.watch_collations();
         self.watch();
         done
     }
@@ -638,7 +644,7 @@ impl World {
             | "forget-pooler" | "copy-begun" | "allow-copy" | "mark-copy" | "unmark-copy" | "automatic-updates" => {
                 at_once(0, String::new())
             }
-            "forced-shutdown" => at_once(1, String::new()),
+            "libraries" | "forced-shutdown" => at_once(1, String::new()),
             "server-host" => at_once(0, "identifier 1\nstate 5\ncheckpoint 1\ntimeline 00000001\n".to_owned()),
             "job-output" if args[0] == "upgrade" => at_once(0, r#"{"done": null}"#.to_owned()),
             "job-output" if args[0] == "site-rejoin" => at_once(0, r#"{"done": "/srv/kept"}"#.to_owned()),

@@ -40,6 +40,8 @@ pub(crate) struct Member {
     local: BTreeMap<String, Value>,
     /// Who may log in, by its own file, as last read.
     pub(super) hba: Vec<String>,
+    /// Its tags, as last read.
+    pub(crate) tags: Value,
     /// Its password in etcd, as last read.
     pub(super) login: Option<String>,
     known: Value,
@@ -176,6 +178,7 @@ impl World {
         let local = file["postgresql"]["parameters"].as_object().cloned().unwrap_or_default();
         let lines = file["postgresql"]["pg_hba"].as_array().cloned().unwrap_or_default();
         let member = self.members.get_mut(name).unwrap();
+        member.tags = file["tags"].clone();
         member.login = file["etcd3"]["password"].as_str().map(str::to_owned);
         member.hba = lines.iter().map(|line| line.as_str().unwrap().to_owned()).collect();
         (member.local, member.stale) = (local.into_iter().collect(), true);
@@ -208,8 +211,10 @@ impl World {
         }
         if self.dcs["synchronous_mode"] == false {
             self.sync = None;
-        } else if !self.sync.as_ref().is_some_and(|name| self.streams(name)) {
-            self.sync = self.members.keys().find(|name| self.streams(name)).cloned();
+        } else {
+            let is_restricted = |name| self.releases.is_some() && self.has_tag(name, "nofailover");
+            let standbys = self.members.keys().filter(|name| self.streams(name));
+            self.sync = standbys.min_by_key(|name| (is_restricted(*name), self.sync.as_ref() != Some(*name))).cloned();
         }
         let count = usize::try_from(self.dcs["synchronous_node_count"].as_u64().unwrap_or(1)).unwrap();
         let others = self.members.keys().filter(|name| self.sync.as_ref().is_some_and(|sync| sync != *name));
@@ -285,7 +290,8 @@ impl World {
     pub(super) fn switch(&mut self, body: &Value) -> (u16, String, f64) {
         let node = |key: &str| NodeName::new(body[key].as_str().unwrap()).unwrap();
         let (leader, candidate) = (node("leader"), node("candidate"));
-        if self.leader.as_ref() != Some(&leader) || !self.streams(&candidate) {
+        if self.leader.as_ref() != Some(&leader) || !self.streams(&candidate) || self.has_tag(&candidate, "nofailover")
+        {
             return (412, "candidate does not fit".to_owned(), 0.0);
         }
         self.leader = Some(candidate);

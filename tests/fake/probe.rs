@@ -55,6 +55,7 @@ impl World {
             }
         }
         if request.patroni_url.is_some() {
+            told["os_release"] = json!({"ok": {"ID": "debian", "VERSION_ID": self.release_of(name)}});
             let questions = ["patroni", "patroni_cluster", "patroni_config"];
             for (question, answer) in questions.into_iter().zip(self.patroni_says(name)) {
                 told[question] = answer.map_or_else(|| refused.clone(), |body| http(&body));
@@ -167,7 +168,10 @@ impl World {
         if state == "streaming" {
             own["replication_state"] = json!(state);
         }
-        if !self.stale.is_empty() {
+        if self.releases.is_some() {
+            own["tags"] = self.members[name].tags.clone();
+        }
+        if !self.stale.is_empty() || self.releases.is_some() {
             let position: u64 = if self.replication(name) == Some(Replication::Lagging) { 1 << 24 } else { 1 << 34 };
             own["xlog"] = json!({if leads { "location" } else { "replayed_location" }: position});
         }
@@ -232,6 +236,10 @@ impl World {
         self.stale_state(name).map(|(_, reads)| reads)
     }
 
+    fn is_unrouted(&self, name: &NodeName) -> bool {
+        self.releases.is_some() && self.has_tag(name, "noloadbalance")
+    }
+
     /// HAProxy's servers, as one host's checks see them.
     fn routes(&self, name: &NodeName) -> Vec<Value> {
         let machine = &self.machines[name];
@@ -240,7 +248,8 @@ impl World {
         for (section, primary) in [("primary", true), ("replicas", false)] {
             for node in self.database_nodes() {
                 let leads = self.leader.as_ref() == Some(node) && !self.members[node].is_away(self.clock);
-                let serves_reads = self.stale_reads(node).map_or(self.streams(node), |reads| reads != Reads::Excluded);
+                let serves_reads = self.stale_reads(node).map_or(self.streams(node), |reads| reads != Reads::Excluded)
+                    && !self.is_unrouted(node);
                 let up = !blind && if primary { leads && !self.is_standby() } else { serves_reads };
                 rows.push(json!({
                     "pxname": section, "svname": node, "status": if up { "UP" } else { "DOWN" },
@@ -262,9 +271,11 @@ impl World {
             .as_ref()
             .filter(|name| !self.members[*name].is_away(self.clock) && !self.is_between_leaders())?;
         let stale = self.members.keys().find(|name| self.stale_reads(name) == Some(Reads::TestRead));
-        let is_routed = |name: &&NodeName| self.streams(name) && self.stale_reads(name) != Some(Reads::Excluded);
+        let is_routed = |name: &&NodeName| {
+            self.streams(name) && self.stale_reads(name) != Some(Reads::Excluded) && !self.is_unrouted(name)
+        };
         // HAProxy falls back to the leader if it excludes all replicas.
-        let fallback = (!self.stale.is_empty()).then_some(leader);
+        let fallback = (!self.stale.is_empty() || self.releases.is_some()).then_some(leader);
         let reader = stale.or_else(|| self.members.keys().find(is_routed)).or(fallback)?;
         let server = |name: &NodeName, recovery| json!({"in_recovery": recovery, "address": self.addresses[name], "version": "17"});
         Some(json!({"ok": {

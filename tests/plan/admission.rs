@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate::cluster::{Os, OsFamily, Version, Cluster, NodeName};
-use quorate::health::{Releases, ClusterState, Level, SiteRole, SiteState, Sites, StoredWorkflow, UnfinishedWorkflow};
+use quorate::cluster::{Cluster, NodeName, Os, OsFamily, Version};
+use quorate::health::{ClusterState, Level, Releases, SiteRole, SiteState, Sites, StoredWorkflow, UnfinishedWorkflow};
 use quorate::plan::admission::{Command, Condition, Conditions, Decision, decide};
 use quorate::plan::{Operation, Plan, Preflight};
 use serde_json::json;
@@ -85,7 +85,8 @@ fn example(condition: Condition) -> Example {
         Condition::AdoptionAwaitsFinish => unfinished(cluster(3), "adopt", "await-finish"),
         Condition::Crossover => unfinished(cluster(3), "os crossover", "hold-work"),
         Condition::MixedReleases => {
-            let debian = |major| Os { family: OsFamily::Debian, id: "debian".to_owned(), version: Version::new(major, 0, 0) };
+            let debian =
+                |major| Os { family: OsFamily::Debian, id: "debian".to_owned(), version: Version::new(major, 0, 0) };
             let systems = [(name("db01"), debian(12)), (name("db02"), debian(13))].into();
             let releases = Releases { systems, ..Releases::default() };
             (cluster(3), ClusterState { releases, ..plain.clone() }, "os.mixed", "quorate os prepare")
@@ -166,8 +167,10 @@ fn admitted_commands_lead_from_every_condition_to_a_plain_cluster() {
     // The user ends these without a command: by restoring the section of the inventory, and by using the newer release.
     let conditions =
         Condition::ALL.into_iter().filter(|one| ![Condition::UndeclaredStandby, Condition::NewerRelease].contains(one));
-    let is_workflow =
-        |one: &Condition| (Condition::Restore..=Condition::Cutover).contains(one) || (*one >= Condition::Adoption && *one != Condition::MixedReleases);
+    let is_workflow = |one: &Condition| {
+        (Condition::Restore..=Condition::Cutover).contains(one)
+            || (*one >= Condition::Adoption && *one != Condition::MixedReleases)
+    };
     let is_upgrade = |condition: &Condition| [Condition::Upgrade, Condition::UpgradeAwaitsFinish].contains(condition);
     let conditions: Vec<_> = conditions.map(|condition| example(condition).conditions().present).collect();
     for first in &conditions {

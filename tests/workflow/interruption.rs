@@ -6,7 +6,7 @@ use quorate::workflow::Workflow;
 use super::{User, unfinished};
 use crate::fake::bench::Bench;
 use crate::fake::sweep::Sweep;
-use crate::fake::{Fault, Shared, asks, is_adoption_query};
+use crate::fake::{Fault, Shared, asks, is_adoption_query, is_release_query};
 
 #[derive(Debug, Clone, Copy)]
 enum Interruption {
@@ -41,9 +41,9 @@ impl<W: Workflow<Error = ApplyError>> Scenario<'_, W> {
             boundaries.map(|(number, stage)| (Interruption::Kill(number), stage.to_owned())).collect();
         for (site, world) in whole.sites().iter().enumerate() {
             let requests = world.with(|world| world.seen.clone()).into_iter().enumerate();
-            for (number, (node, command)) in
-                requests.filter(|(_, (_, command))| !asks(command.id) && !is_adoption_query(command))
-            {
+            for (number, (node, command)) in requests.filter(|(_, (_, command))| {
+                !asks(command.id) && !is_adoption_query(command) && !is_release_query(command)
+            }) {
                 let title = format!("{node}: {}", command.step.english());
                 let faults = [Fault::Dead, Fault::LostAfter, Fault::Code(1)];
                 points.extend(faults.map(|fault| (Interruption::Fail(site, number, fault), title.clone())));

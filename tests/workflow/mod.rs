@@ -6,6 +6,7 @@ mod adoption;
 mod interruption;
 mod major_upgrade;
 mod reboot;
+mod release;
 mod restore;
 mod standby;
 
