@@ -358,6 +358,7 @@ class LeaderAddress(TypedDict):
 class DumpRequest(TypedDict):
     source: SourceKind
     directory: Optional[str]
+    work_directory: Optional[str]
     target: Optional[str]
     timeline: Optional[int]
     accepts_loss: bool

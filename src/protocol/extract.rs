@@ -91,6 +91,8 @@ pub struct DumpRequest {
     pub source: SourceKind,
     /// The directory of [`SourceKind::SetAside`].
     pub directory: Option<String>,
+    /// The directory below which the copy and the dump are stored, unless they are beside the data directory.
+    pub work_directory: Option<String>,
     /// A time in UTC, or `latest`. Without one, the source is read as it is.
     pub target: Option<String>,
     /// The timeline that the operator has named.

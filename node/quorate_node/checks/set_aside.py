@@ -134,6 +134,8 @@ def collect(query: SetAsideQuery, _seconds: int) -> dict[str, object]:
     found["unarchived_wal"] = existing([*(f"{data}.unarchived-wal" for data in candidates), UNARCHIVED_WAL])
     found["before_rejoin"] = [path for data in candidates for path in siblings(data, ".before-rejoin-")]
     extractions, locations = existing(f"{data}.extract" for data in candidates), tablespaces(candidates)
+    elsewhere = link_targets(f"{path}/elsewhere" for path in extractions)
+    extractions += existing(path for path in elsewhere if os.path.basename(path).startswith("quorate-extract-"))
     found["extraction"] = extractions and extractions + existing(f"{location}/pgsql_tmp.quorate.extract" for location in locations)
     found["etcd_before_recovery"] = existing([f"{etcd}/before-recovery"])
     found["etcd_removed_member"] = existing([f"{etcd}/removed"])

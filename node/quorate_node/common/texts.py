@@ -239,6 +239,25 @@ TEXTS = {
         "the work was stopped, because the file system of {path} had only the reserve of the running node left",
         "Free up space or enlarge the disk.",
     ),
+    "extract_no_space": Text(
+        "not enough free space in {path}: {needed} MiB are needed, and {free} MiB are free above the reserve of the running node",
+        "Free up space, or put the copy on another disk of the node with `--directory DIR`.",
+    ),
+    "extract_filled_disk": Text(
+        "the work was stopped, because the file system of {path} had only the reserve of the running node left",
+        "Free up space, or put the copy on another disk of the node with `--directory DIR`.",
+    ),
+    "extract_bad_directory": Text(
+        "{path} is not a directory in which user postgres can write",
+        "Create it on this node and make postgres its owner, or choose another path for `--directory`.",
+    ),
+    "extract_directory_name": Text(
+        "PostgreSQL cannot run in {path}, which has a special character",
+        "Choose a path for `--directory` without double quotes, backticks, backslashes, dollar signs and control characters.",
+    ),
+    "extract_directory_inside": Text(
+        "{path} is inside {directory}, which has the files of a database", "Choose another path for `--directory`."
+    ),
     "extract_not_writable": Text(
         "user postgres cannot create the copy in {parent}",
         "If the directory contains nothing else, run `chown postgres {parent}` on the host.",

@@ -18,7 +18,7 @@ from ..postgresql.sql import control_data
 from ..restore import files, planning, space
 from ..restore.directories import tablespaces, version_directories
 from . import source_wal
-from .workspace import HOLDING, major_of
+from .workspace import major_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -137,8 +137,8 @@ def copy(workspace: Workspace, request: ExtractRequestDump, progress: Progress) 
     parts = [(entries, workspace.data), (in_place, f"{workspace.data}/pg_tblspc"), (own_wal, f"{workspace.data}/pg_wal")]
     for oid, location in locations.items():
         os.symlink(location, f"{workspace.data}/pg_tblspc/{oid}")
-        parts.append((source.tablespace_files(location), f"{location}/{HOLDING}"))
-    with side_copy.guarded(workspace.root, mounted):
+        parts.append((source.tablespace_files(location), workspace.holding_of(location)))
+    with side_copy.guarded(workspace.root, map(workspace.holding_of, mounted)):
         done = 0
         for paths, target in parts:
             done += copy_files(paths, target, progress, done, total) if paths else 0

@@ -11,7 +11,7 @@ from ..pgbackrest.site import CONFIGURATION, Site
 from ..postgresql import side_copy
 from ..postgresql.privileges import as_postgres
 from . import dump, from_backup, from_directory, load, source_wal
-from .workspace import HOLDING, Workspace
+from .workspace import Workspace
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,6 +21,9 @@ if TYPE_CHECKING:
 # The hold must not wait long for a leader that does not respond.
 LEADER_SECONDS = 3
 
+# The refusals that name `--directory`, for the steps that create a copy.
+LACK_OF_SPACE = {"copy_no_space": "extract_no_space", "copy_filled_disk": "extract_filled_disk"}
+
 
 def dump_directory(workspace: Workspace, request: ExtractRequestDump, progress: Progress) -> Dumped | list[int]:
     copy = as_postgres(lambda: from_directory.copy(workspace, request, progress))
@@ -29,7 +32,7 @@ def dump_directory(workspace: Workspace, request: ExtractRequestDump, progress: 
         with side_copy.guarded(workspace.root, copy["locations"]):
             return dump.extract(workspace, request, copy, progress)
 
-    return as_postgres(extract, copy["locations"], HOLDING)
+    return as_postgres(extract, copy["locations"], workspace.holding)
 
 
 def dump_backup(site: Site, workspace: Workspace, request: ExtractRequestDump, attempt: Attempt, progress: Progress) -> Dumped | None:
@@ -48,7 +51,7 @@ def dump_backup(site: Site, workspace: Workspace, request: ExtractRequestDump, a
                     return None, fault
                 raise
 
-    result, fault = as_postgres(extract, choice["locations"], HOLDING)
+    result, fault = as_postgres(extract, choice["locations"], workspace.holding)
     if isinstance(result, dict):
         return result
     if fault:
@@ -91,7 +94,16 @@ def discard(workspace: Workspace) -> bool:
 
 
 def perform(node: str, step: ExtractRequest) -> object:
-    workspace = Workspace(step["port"])
+    directory = step.get("work_directory")
+    try:
+        return perform_step(node, Workspace(step["port"], directory if isinstance(directory, str) else None), step)
+    except Refusal as refusal:
+        if "work_directory" in step and refusal.token in LACK_OF_SPACE:
+            raise Refusal(LACK_OF_SPACE[refusal.token], *refusal.values) from None
+        raise
+
+
+def perform_step(node: str, workspace: Workspace, step: ExtractRequest) -> object:
     if step["kind"] == "hold":
         delayed.hold(workspace.server())
         source_wal.connect(step["leader"], LEADER_SECONDS)

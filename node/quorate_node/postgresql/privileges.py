@@ -30,6 +30,15 @@ COPY_HOLDING, PREVIOUS_HOLDING = f"{NOT_REWOUND}quorate.restored", f"{NOT_REWOUN
 CLONE_NEWNS, MS_BIND, MS_REC, MS_SLAVE, PR_SET_NO_NEW_PRIVS = 0x20000, 0x1000, 0x4000, 0x80000, 38
 
 
+def holding_path(location: str, holding: str) -> str:
+    """Returns the directory that is mounted over a location. `holding` is its name there, or the parent of all such directories."""
+    if not os.path.isabs(holding):
+        return f"{location}/{holding}"
+    import hashlib
+
+    return f"{holding}/{hashlib.sha256(os.fsencode(location)).hexdigest()[:16]}"
+
+
 def mount_holdings(locations: Sequence[str], owner: int, holding: str) -> None:
     import ctypes
 
@@ -45,7 +54,11 @@ def mount_holdings(locations: Sequence[str], owner: int, holding: str) -> None:
     check(libc.prctl(PR_SET_NO_NEW_PRIVS, *map(ctypes.c_ulong, (1, 0, 0, 0))))
     for location in locations:
         target = os.open(location, os.O_PATH | os.O_DIRECTORY)
-        source = os.open(holding, os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=target)
+        # The postgres user can change this path, so it must lead only where that user can go.
+        os.seteuid(owner)
+        path = holding_path(location, holding) if os.path.isabs(holding) else holding
+        source = os.open(path, os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=target)
+        os.seteuid(0)
         if {os.fstat(source).st_uid, os.fstat(target).st_uid} != {owner}:
             raise Refusal("no_tablespace", location)
         check(libc.mount(b"/proc/self/fd/%d" % source, b"/proc/self/fd/%d" % target, None, ctypes.c_ulong(MS_BIND), None))
@@ -53,10 +66,10 @@ def mount_holdings(locations: Sequence[str], owner: int, holding: str) -> None:
 
 def become_postgres(locations: Sequence[str], holding: str = COPY_HOLDING) -> None:
     account = pwd.getpwnam("postgres")
-    if locations:
-        mount_holdings(locations, account.pw_uid, holding)
     os.initgroups(account.pw_name, account.pw_gid)
     os.setgid(account.pw_gid)
+    if locations:
+        mount_holdings(locations, account.pw_uid, holding)
     os.setuid(account.pw_uid)
     os.chdir("/")
     os.umask(0o077)

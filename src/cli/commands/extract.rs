@@ -30,7 +30,7 @@ const NAME_BYTES: usize = 63;
 /// Options of `extract`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = details())]
-#[command(group = clap::ArgGroup::new("work").multiple(true).args(["time", "latest", "from", "timeline", "node", "database", "table", "output", "into", "show", "ignore"]))]
+#[command(group = clap::ArgGroup::new("work").multiple(true).args(["time", "latest", "from", "timeline", "node", "directory", "database", "table", "output", "into", "show", "ignore"]))]
 #[command(group = clap::ArgGroup::new("source").multiple(true).required(true).args(["time", "latest", "from", "release", "cancel"]))]
 pub(crate) struct Extract {
     /// Take the data as it was at this time, given with its UTC offset: '2026-12-01 14:03:00+09:00'
@@ -48,6 +48,9 @@ pub(crate) struct Extract {
     /// Restore the backup on this node instead of the leader
     #[arg(long, value_name = "NODE", conflicts_with = "from")]
     node: Option<String>,
+    /// Put the copy and the dump below this directory on the node, instead of beside the data directory
+    #[arg(long, value_name = "DIR", value_parser = directory)]
+    directory: Option<String>,
     /// Take the data from this database
     #[arg(long, value_name = "NAME", value_parser = name, required_unless_present_any = ["release", "cancel"])]
     database: Option<String>,
@@ -106,6 +109,11 @@ fn name(text: &str) -> Result<String, InvalidValue> {
     is_valid.then(|| text.to_owned()).ok_or_else(|| InvalidValue(msg!("expected a name of 1 to 63 bytes")))
 }
 
+fn directory(text: &str) -> Result<String, InvalidValue> {
+    let is_absolute = text.starts_with('/');
+    is_absolute.then(|| text.to_owned()).ok_or_else(|| InvalidValue(msg!("expected an absolute path on the node")))
+}
+
 /// `pg_dump` and `pg_upgrade` reject a database whose name has a line break.
 fn new_name(text: &str) -> Result<String, InvalidValue> {
     if text.starts_with(WORKING_PREFIX) || text.contains(['\n', '\r']) {
@@ -142,6 +150,7 @@ impl Extract {
         Ok(Extraction {
             from: self.from.as_deref().map(|text| source(context, text)).transpose()?,
             node: self.node.as_deref().map(|name| context.database_node(name)).transpose()?,
+            work_directory: self.directory.clone(),
             target: self
                 .time
                 .as_deref()

@@ -113,6 +113,9 @@ data() {
             [ ! -d "$location/$held" ] || line failed yes "$location/$held"
         done
     done
+    # The files of `extract --directory`.
+    elsewhere=$(readlink -f -- "$postgresql".extract/elsewhere) || elsewhere=
+    case ${elsewhere##*/} in quorate-extract-*) line failed yes "$elsewhere" ;; esac
     # These directories are deleted after their tablespaces, so that an interrupted run still finds the links.
     for failed in "$postgresql".restored "$postgresql".restore-state "$postgresql".before-restore "$postgresql".upgrade-rehearsal "$postgresql".extract "$postgresql".before-rejoin-*; do
         [ ! -d "$failed" ] || line failed yes "$failed"

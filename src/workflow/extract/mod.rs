@@ -42,6 +42,8 @@ pub struct Extraction {
     pub from: Option<NamedSource>,
     /// The node for the copy of a backup, unless it is the leader.
     pub node: Option<NodeName>,
+    /// The directory on that node for the copy and the dump, unless they are beside the data directory.
+    pub work_directory: Option<String>,
     /// The recovery target. Without one, the source is read as it is.
     pub target: Option<Target>,
     /// The timeline of a backup's WAL.
@@ -102,6 +104,7 @@ impl Extraction {
         let mut parts = vec![json!(from), json!(self.node), json!(target), json!(self.timeline), what];
         // A run without `--ignore` must not take over an incomplete dump.
         parts.extend(self.accepts_loss.then(|| json!(INCOMPLETE_RECOVERY)));
+        parts.extend(self.work_directory.as_ref().map(|directory| json!({"directory": directory})));
         let mut key = sha256(json!(parts).to_string().as_bytes());
         key.truncate(12);
         key
@@ -222,6 +225,7 @@ fn dump_request(nodes: Nodes<'_>, extraction: &Extraction, source: &source::Sour
     DumpRequest {
         source: source.kind,
         directory: source.directory.clone(),
+        work_directory: extraction.work_directory.clone(),
         target: extraction.target.as_ref().map(|target| target.as_str().to_owned()),
         timeline: extraction.timeline,
         accepts_loss: extraction.accepts_loss,
