@@ -20,7 +20,7 @@ import time
 from pathlib import Path
 
 from ..common.files import sync_directory
-from ..postgresql import sql, wal
+from ..postgresql import side_copy, sql, wal
 from . import client as pgbackrest
 from . import replica_choice, restore_command
 from .replica_choice import Declined
@@ -181,6 +181,7 @@ class Copy:
             command += [f"--{name}={value}" for name, value in self.recovery_settings(backup, target, scratch).items()]
             code = supervise(command, lambda _: newest_position(self.directory / "pg_wal"), STALL_SECONDS, self.lock)
         finally:
+            side_copy.kill_prefetchers(scratch)
             shutil.rmtree(scratch, ignore_errors=True)
         control = sql.control_data(self.site, str(self.directory))
         has_ended_backup = wal.parse_lsn(control["Backup start location"]) == 0

@@ -67,6 +67,9 @@ WAIT_SECONDS = str(7 * 86400)
 
 GUARD_SECONDS = 0.1
 
+# A process that reads from an unreachable file server may not exit at all.
+KILL_SECONDS = 10
+
 
 class ProgramError(OSError):
     """One of PostgreSQL's programs has failed."""
@@ -242,19 +245,51 @@ def require_space(parts: Iterable[tuple[str, int]]) -> None:
 
 
 def kill_processes(directory: str) -> None:
-    """Kills the descendants of this process, and the servers below a directory, which pg_ctl has detached."""
-    parents, doomed = {}, {os.getpid()}
-    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
-        with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as stat:
-            name, _, fields = stat.read().rpartition(b")")
-            parents[pid] = int(fields.split()[1])
-            if name.endswith(b"(postgres") and f"{os.readlink(f'/proc/{pid}/cwd')}/".startswith(f"{os.path.realpath(directory)}/"):
-                doomed.add(pid)
-    while children := {pid for pid, parent in parents.items() if parent in doomed} - doomed:
-        doomed |= children
-    for pid in doomed - {os.getpid()}:
-        with contextlib.suppress(OSError):
-            os.kill(pid, signal.SIGKILL)
+    """Kills the descendants of this process, and the servers and prefetchers below a directory, which have detached themselves."""
+
+    def is_root(pid: int, name: bytes) -> bool:
+        is_server = name == b"postgres" and f"{os.readlink(f'/proc/{pid}/cwd')}/".startswith(f"{os.path.realpath(directory)}/")
+        return is_server or pid == os.getpid()
+
+    kill_families(directory, is_root)
+
+
+def kill_prefetchers(directory: str) -> None:
+    """Kills each asynchronous archive-get whose spool is below a directory. It outlives its server, and creates the spool again."""
+    kill_families(directory, lambda *_: False)
+
+
+def kill_families(directory: str, is_root: Callable[[int, bytes], bool]) -> None:
+    """Kills some processes, the prefetchers and their descendants, and waits until none is left. A process may fork meanwhile."""
+    option, deadline = os.fsencode(f"--spool-path={directory}/"), time.monotonic() + KILL_SECONDS
+    killed: set[int] = set()
+    while True:
+        parents, doomed, is_unsure = {}, set[int](), False
+        for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+            with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as stat:
+                head, _, fields = stat.read().rpartition(b")")
+                name, (state, parent) = head.partition(b"(")[2], fields.split()[:2]
+                if state == b"Z":
+                    continue
+                parents[pid] = int(parent)
+                if name == b"pgbackrest":
+                    with open(f"/proc/{pid}/cmdline", "rb") as file:
+                        arguments = file.read()
+                    # The arguments are empty for a moment during an exec.
+                    is_unsure |= not arguments
+                    doomed |= {pid for argument in arguments.split(b"\0") if argument.startswith(option)}
+                if is_root(pid, name):
+                    doomed.add(pid)
+        while children := {pid for pid, parent in parents.items() if parent in doomed} - doomed:
+            doomed |= children
+        for pid in doomed - {os.getpid()}:
+            killed.add(pid)
+            with contextlib.suppress(OSError):
+                os.kill(pid, signal.SIGKILL)
+        killed &= parents.keys()
+        if not (killed or is_unsure) or time.monotonic() > deadline:
+            return
+        time.sleep(0.02)
 
 
 @contextlib.contextmanager

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import signal
 import subprocess
 import time
 
@@ -54,16 +53,7 @@ class TemporaryServer(side_copy.SideCopy):
 
     def stop(self, mode: str) -> None:
         super().stop(mode)
-        self.stop_prefetching()
-
-    def stop_prefetching(self) -> None:
-        """Kills pgBackRest's asynchronous archive-get, which outlives the server and writes to the state directory."""
-        option = f"--spool-path={self.directories.state}/spool".encode()
-        for pid in filter(str.isdigit, os.listdir("/proc")):
-            with contextlib.suppress(OSError), open(f"/proc/{pid}/cmdline", "rb") as file:
-                arguments = file.read().split(b"\0")
-                if arguments[0].endswith(b"pgbackrest") and any(argument.startswith(option) for argument in arguments):
-                    os.kill(int(pid), signal.SIGKILL)
+        side_copy.kill_prefetchers(self.directories.state)
 
     def failure(self) -> OSError:
         errors = re.findall(r"(FATAL|ERROR|PANIC|HINT): *(.*)", side_copy.log_tail(self.log))[-3:]
