@@ -31,8 +31,11 @@ HOLD = "/var/lib/quorate/replay-hold"
 HELD_DELAY = "'2147483s'"
 DELAY = re.compile(r"^( +'?recovery_min_apply_delay'?: +)(\S+)$", re.MULTILINE)
 
-# PostgreSQL counts the delay from the commit, which is older than the hold.
+# The longest time for which a hold counts as effective. The rest of `HELD_DELAY` allows for a replica that had fallen behind.
 VALID_SECONDS = 24 * 86400
+
+# The units of `recovery_min_apply_delay` in seconds.
+UNITS = {"": 0.001, "ms": 0.001, "s": 1, "min": 60, "h": 3600, "d": 86400}
 
 IS_HELD = "SELECT setting = '2147483000' FROM pg_settings WHERE name = 'recovery_min_apply_delay'"
 HOLD_SECONDS = 60
@@ -92,13 +95,21 @@ def release() -> bool:
     return True
 
 
+def seconds_of(delay: str) -> int:
+    value = re.search(r"([0-9]+)([a-z]*)", delay)
+    return int(int(value[1]) * UNITS.get(value[2], 0)) if value else 0
+
+
 def describe_hold() -> dict[str, int | bool]:
     """Returns the `ReplayHold` of src/health/replication.rs."""
     size = 0
     with contextlib.suppress(OSError), os.scandir(f"{configured_directory('data_dir')}/pg_wal") as entries:
         size = sum(entry.stat().st_size for entry in entries if wal.SEGMENT.fullmatch(entry.name))
     seconds = max(0, int(time.time() - os.path.getmtime(HOLD)))
-    return {"seconds": seconds, "wal_bytes": size, "is_effective": configured_delay() == HELD_DELAY and seconds < VALID_SECONDS}
+    # PostgreSQL counts the delay from the pending commit, which was up to one regular delay old when the hold began.
+    with open(HOLD, encoding="utf-8") as file:
+        left = max(0, min(VALID_SECONDS, seconds_of(HELD_DELAY) - seconds_of(file.read())) - seconds)
+    return {"seconds": seconds, "seconds_left": left, "wal_bytes": size, "is_effective": configured_delay() == HELD_DELAY and left > 0}
 
 
 def abandoned_wal(history: str, seconds: float) -> str | None:
