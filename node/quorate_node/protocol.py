@@ -369,6 +369,7 @@ class DumpRequest(TypedDict):
     writes_dump: bool
     working_name: Optional[str]
     locations: list[str]
+    subject: str
     leader: Optional[LeaderAddress]
 
 
@@ -405,6 +406,9 @@ class Dumped(TypedDict):
     needs: Optional[LoadNeeds]
     notes: list[Notice]
     loss: Optional[WalLoss]
+    timeline: Optional[int]
+    is_abandoned: Optional[bool]
+    subject: Optional[str]
 
 
 class Login(TypedDict):
@@ -588,6 +592,10 @@ class ExtractStepLoad(TypedDict):
     bytes: int
 
 
+class ExtractStepKeepDump(TypedDict):
+    kind: Literal["keep_dump"]
+
+
 class ExtractStepDiscard(TypedDict):
     kind: Literal["discard"]
 
@@ -600,6 +608,7 @@ ExtractStep = Union[
     ExtractStepPrepareLoad,
     ExtractStepCheckSpace,
     ExtractStepLoad,
+    ExtractStepKeepDump,
     ExtractStepDiscard,
 ]
 
@@ -632,6 +641,10 @@ class ExtractRequestLoad(ExtractStepLoad):
     port: int
 
 
+class ExtractRequestKeepDump(ExtractStepKeepDump):
+    port: int
+
+
 class ExtractRequestDiscard(ExtractStepDiscard):
     port: int
 
@@ -644,6 +657,7 @@ ExtractRequest = Union[
     ExtractRequestPrepareLoad,
     ExtractRequestCheckSpace,
     ExtractRequestLoad,
+    ExtractRequestKeepDump,
     ExtractRequestDiscard,
 ]
 

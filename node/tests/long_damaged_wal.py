@@ -92,7 +92,7 @@ class DamagedWal(ScratchCluster):
     def extract(self, recovery_target, accepts_loss=False):
         request = {
             "source": "backup", "target": recovery_target, "timeline": None, "accepts_loss": accepts_loss, "database": "postgres",
-            "tables": ["batches"], "query": None, "writes_dump": False, "working_name": None, "locations": [],
+            "tables": ["batches"], "query": None, "writes_dump": False, "working_name": None, "locations": [], "subject": "",
         }  # fmt: skip
         attempt = {"older_than": None, "included": [], "fault": None}
         space = self.workspace()

@@ -68,11 +68,7 @@ impl Job {
         };
         let (kind, code, log) = match last {
             Some(status) if status.key != self.key => (FailureKind::OtherJob, 0, String::new()),
-            Some(JobStatus { state: JobState::Succeeded, .. }) => {
-                return self
-                    .transfer(host, Command::new("job-output", self.title(), DOWNLOAD).arg(&self.name).with_files())
-                    .await;
-            }
+            Some(JobStatus { state: JobState::Succeeded, .. }) => return output(host, &self.name, self.title()).await,
             Some(JobStatus { state: JobState::Failed { exit_code }, log, .. }) => (FailureKind::Exit, exit_code, log),
             Some(JobStatus { state: JobState::Stalled, log, .. }) => (FailureKind::JobStalled, 0, log),
             other => (FailureKind::JobLost, 0, other.map(|status| status.log).unwrap_or_default()),
@@ -93,7 +89,7 @@ impl Job {
         let Self { name, key, command, keeps_processes } = self;
         let upload =
             Command::new("job-input", self.title(), UPLOAD).args([name.clone(), command.stdin.len().to_string()]);
-        self.transfer(host, upload.shared_stdin(command.stdin.clone())).await?;
+        transfer(host, upload.shared_stdin(command.stdin.clone())).await?;
         let program = JobProgram::Shell { script: command.script.clone(), arguments: command.args.clone() };
         let operation = JobOperation::Start {
             name: name.clone(),
@@ -110,14 +106,6 @@ impl Job {
                 .collect(),
         };
         Ok(request(host, self.title(), operation).await?.pop())
-    }
-
-    async fn transfer(&self, host: &Host, command: Command) -> Result<Vec<u8>, ApplyError> {
-        let command = command.timeout(TRANSFER_LIMIT);
-        let mut output = host.run(&command).await.map_err(ApplyError::Lost)?;
-        // The output of a failed transfer is binary data, which would hide the error.
-        let bytes = std::mem::take(&mut output.stdout);
-        if output.success() { Ok(bytes) } else { Err(ApplyError::Step(Box::new(failure(host, &command, &output)))) }
     }
 
     /// Polls until the job has ended. The host enforces the limit for progress, so only failed requests count toward a timeout here.
@@ -149,6 +137,19 @@ const fn is_transient(error: &HostError) -> bool {
         error,
         HostError::Lost { .. } | HostError::Timeout { .. } | HostError::NoPython { .. } | HostError::NodeProgram { .. }
     )
+}
+
+async fn transfer(host: &Host, command: Command) -> Result<Vec<u8>, ApplyError> {
+    let command = command.timeout(TRANSFER_LIMIT);
+    let mut output = host.run(&command).await.map_err(ApplyError::Lost)?;
+    // The output of a failed transfer is binary data, which would hide the error.
+    let bytes = std::mem::take(&mut output.stdout);
+    if output.success() { Ok(bytes) } else { Err(ApplyError::Step(Box::new(failure(host, &command, &output)))) }
+}
+
+/// Returns the standard output of a job that has succeeded.
+pub(crate) async fn output(host: &Host, name: &str, title: Message) -> Result<Vec<u8>, ApplyError> {
+    transfer(host, Command::new("job-output", title, DOWNLOAD).arg(name).with_files()).await
 }
 
 /// Returns the jobs of a host.

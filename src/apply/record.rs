@@ -65,8 +65,7 @@ pub(crate) async fn locked_and_recorded<E: From<ApplyError> + ToString>(
         let done = work(fleet).await;
         let (exit, result) =
             done.as_ref().map_or_else(|error| (exit_code(error), error.to_string()), |()| (0, "ok".to_owned()));
-        let end = Record::End { run: run_id.to_owned(), at: run::now(), exit: exit.into(), result };
-        let written = append(fleet, &events, &[end], true).await;
+        let written = append(fleet, &events, &[end_record(run_id, exit, &result)], true).await;
         Ok(done.and(written.map_err(E::from)))
     })
     .await?
@@ -95,7 +94,7 @@ async fn write_start(run: &Run<'_>, run_id: &str, generation: Option<u32>) -> Re
     write(run, &[start_record(operator, run_id, generation, actions, sensitive)]).await
 }
 
-fn start_record(
+pub(crate) fn start_record(
     operator: &Operator,
     run_id: &str,
     generation: Option<u32>,
@@ -112,6 +111,10 @@ fn start_record(
         actions,
         sensitive,
     }
+}
+
+pub(crate) fn end_record(run_id: &str, exit: u8, result: &str) -> Record {
+    Record::End { run: run_id.to_owned(), at: run::now(), exit: exit.into(), result: result.to_owned() }
 }
 
 /// Records the state of each action and the result. After a failed run, a failure to write is ignored, so it does not

@@ -43,6 +43,9 @@ impl Replication {
 pub struct ReplayHold {
     /// How long it has lasted.
     pub seconds: u64,
+    /// The time until it can expire.
+    #[serde(default)]
+    pub seconds_left: u64,
     /// The size of the replica's `pg_wal`.
     pub wal_bytes: u64,
     /// Whether `patroni.yml` still has it, and it has not expired.

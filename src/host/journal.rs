@@ -107,6 +107,17 @@ pub fn append<'a>(records: impl IntoIterator<Item = &'a Record>) -> Command {
         .stdin(lines)
 }
 
+/// Appends to the journal of the extractions. They take no lock, and a longer main journal would make another run's plan stale.
+pub fn append_extraction(record: &Record) -> Command {
+    append([record]).arg("extractions")
+}
+
+/// Prints the journal of the extractions. It succeeds if the host has the job of an unfinished one.
+pub fn extractions() -> Command {
+    let script = "cat /var/lib/quorate/extractions 2>/dev/null; [ -d /var/lib/quorate/jobs/extract ]";
+    Command::new("extractions", msg!("reading the run history"), script)
+}
+
 /// Prints the last lines; nothing if there is no journal.
 pub fn last(lines: u32) -> Command {
     let script = r#"[ ! -e /var/lib/quorate/journal ] || tail -n "$1" /var/lib/quorate/journal"#;
@@ -154,6 +165,17 @@ mod tests {
             assert_eq!(records(&machine.run(&last(9)).text()), [begin, action(1), action(2)]);
             assert_eq!(records(&machine.run(&last(1)).text()), [action(2)]);
         }
+    }
+
+    #[test]
+    fn extractions_have_a_journal_of_their_own() {
+        let machine = Machine::new("/bin/sh");
+        assert!(machine.run(&append_extraction(&action(1))).success());
+        assert!(!machine.path("/var/lib/quorate/journal").exists());
+        let output = machine.run(&extractions());
+        assert_eq!((records(&output.text()), output.success()), (vec![action(1)], false));
+        std::fs::create_dir_all(machine.path("/var/lib/quorate/jobs/extract")).unwrap();
+        assert!(machine.run(&extractions()).success());
     }
 
     #[test]

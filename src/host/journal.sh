@@ -1,5 +1,6 @@
-# Arguments: how many lines are too many, the content of the format file. Standard input: whole lines, to be appended.
-journal=/var/lib/quorate/journal
+# Arguments: how many lines are too many, the content of the format file, and optionally the name of the journal.
+# Standard input: whole lines, to be appended.
+journal=/var/lib/quorate/${3:-journal}
 mkdir -p /run/quorate "${journal%/*}" && chmod 0700 "${journal%/*}" && exec 9>>/run/quorate/journal.lock && flock 9 || exit 1
 # Taken whole before the first byte is written: a line that breaks must not leave half a record.
 lines=$(cat && echo .) && lines=${lines%.}

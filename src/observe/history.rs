@@ -1,6 +1,6 @@
 //! Reads the run history and the stored configuration generations from the hosts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 
@@ -34,8 +34,9 @@ pub async fn history(cluster: &Cluster) -> Result<History, ObserveError> {
         fleet.ask_all(|_| journal::last(JOURNAL_LINES)),
         fleet.ask_all(|_| generations::current()),
         fleet.ask_all(|_| look()),
+        fleet.ask_all(|_| journal::extractions()),
     );
-    let [journals, generations, locks] = <[_; 3]>::from(answers).map(|answers| {
+    let [journals, generations, locks, extractions] = <[_; 4]>::from(answers).map(|answers| {
         let (outputs, failures) = split_answers(answers);
         unreachable.extend(failures);
         outputs
@@ -51,7 +52,15 @@ pub async fn history(cluster: &Cluster) -> Result<History, ObserveError> {
         return Err(ObserveError::Hosts(unreachable.into_values().collect()));
     }
     let holders = locks.values().filter_map(|output| serde_json::from_slice::<Holder>(&output.stdout).ok());
-    let runs = runs(&parse_journals(journals), &holders.map(|holder| holder.run).collect());
+    let mut running: BTreeSet<String> = holders.map(|holder| holder.run).collect();
+    // An extraction has no lock. The newest one is in progress while its job exists.
+    let is_extracting = extractions.values().any(Output::success);
+    let (mut journals, extractions) = (parse_journals(journals), parse_journals(extractions));
+    running.extend(runs(&extractions, &running).into_iter().take(is_extracting.into()).map(|newest| newest.run));
+    for (name, records) in extractions {
+        journals.entry(name).or_default().extend(records);
+    }
+    let runs = runs(&journals, &running);
     let current = generations.iter().map(|generation| generation.number).max();
     Ok(History { runs, current, kept, inventories, unreachable })
 }

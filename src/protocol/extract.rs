@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::{Notice, WalLoss};
+use crate::cluster::NodeName;
 
 /// A step, with the port of the cluster's PostgreSQL servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +61,8 @@ pub enum ExtractStep {
         /// The expected size of the database.
         bytes: u64,
     },
+    /// Deletes the copy and an unfinished database.
+    KeepDump,
     /// Deletes the copy, the dump and an unfinished database. Returns whether there were files.
     Discard,
 }
@@ -113,6 +116,8 @@ pub struct DumpRequest {
     pub working_name: Option<String>,
     /// The leader's tablespace locations, which the node may not have replayed yet.
     pub locations: Vec<String>,
+    /// Identifies the data, whatever its destination is. [`Dumped`] repeats it.
+    pub subject: String,
     /// The server that has the WAL which a replica lacks.
     pub leader: Option<LeaderAddress>,
 }
@@ -136,6 +141,19 @@ pub struct Dumped {
     pub notes: Vec<Notice>,
     /// The archived WAL that the copy lacks.
     pub loss: Option<WalLoss>,
+    /// The timeline that recovery has followed. A job of an earlier build lacks this field and the next ones.
+    pub timeline: Option<u32>,
+    /// Whether the copy has changes that the cluster has abandoned, if that is known.
+    pub is_abandoned: Option<bool>,
+    /// See [`DumpRequest::subject`].
+    pub subject: Option<String>,
+}
+
+impl Dumped {
+    /// Returns the node and the path of the dump, as `scp` takes them.
+    pub fn place(&self, node: &NodeName) -> String {
+        format!("{node}:{}/{}", self.directory, self.files.first().map_or("", |file| &file.name))
+    }
 }
 
 /// The result of a successful `--show` query.

@@ -8,6 +8,7 @@
 mod adoption;
 pub(crate) mod bench;
 mod daemons;
+mod extract;
 mod jobs;
 mod lock;
 mod machine;
@@ -173,6 +174,7 @@ pub(crate) struct World {
     pub(crate) job_result: JobState,
     pub(crate) restores: BTreeMap<NodeName, RestoreNode>,
     pub(crate) workflows: workflow::Workflows,
+    pub(crate) extractions: extract::Extractions,
     pub(crate) upgrades: upgrade::Upgrades,
     pub(crate) site: site::Site,
     adoption: Option<adoption::Adoption>,
@@ -369,6 +371,7 @@ impl Shared {
             job_seconds: 1.0,
             job_result: JobState::Succeeded,
             workflows: workflow::Workflows::default(),
+            extractions: extract::Extractions::default(),
             upgrades: upgrade::Upgrades::default(),
             site: site::Site::default(),
             adoption: None,
@@ -587,7 +590,7 @@ impl World {
             return (1, String::new(), Duration::ZERO);
         }
         let done = self.adoption_command(name, command).or_else(|| self.release_command(name, command));
-        let done = done.unwrap_or_else(|| self.act(name, command));
+        let done = done.or_else(|| self.extract_command(name, command)).unwrap_or_else(|| self.act(name, command));
         self.watch_collations();
         self.watch();
         done

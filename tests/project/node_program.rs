@@ -18,3 +18,9 @@ fn a_rehearsal_ends_although_the_archive_keeps_growing() {
 fn a_recovery_that_ends_at_damaged_wal_has_failed() {
     run("tests.long_damaged_wal");
 }
+
+#[test]
+#[ignore = "takes a minute: `make test-full SHARD=offline`"]
+fn the_copy_of_an_extraction_is_placed_and_deleted_safely() {
+    run("tests.long_extract_copy");
+}

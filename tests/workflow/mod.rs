@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
 
 mod adoption;
+mod extract;
 mod interruption;
 mod major_upgrade;
 mod reboot;

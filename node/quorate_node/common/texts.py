@@ -270,6 +270,11 @@ TEXTS = {
         "could not determine the timeline that the earlier cluster was on at that time",
         "Name it with `--timeline`, and check the data with `--show`.",
     ),
+    "extract_timeline_ended": Text(
+        "timeline {timeline} has ended, and has no archived transaction after {time}",
+        "Replace `--time` with `--latest` to get its last state, or omit `--timeline` to follow the cluster's history.",
+    ),
+    "extract_copy_left": Text("could not delete the copy: {error}"),
     "extract_not_delayed": Text("this node does not run as a delayed replica", "Run `quorate plan` to see the pending changes."),
     "extract_not_held": Text(
         "the replica has not kept the hold within {seconds} s",

@@ -94,7 +94,8 @@ def extract(workspace: Workspace, request: ExtractRequestDump, copy: Copy, progr
     files = [describe(workspace.root, name) for name in names]
     return {
         "directory": workspace.root, "files": files, "last_commit": last_commit, "tables": counted, "query": query, "needs": needs,
-        "notes": notes, "loss": copy["loss"],
+        "notes": notes, "loss": copy["loss"], "timeline": copy["timeline"], "is_abandoned": copy["is_abandoned"],
+        "subject": request["subject"],
     }  # fmt: skip
 
 

@@ -35,6 +35,8 @@ if TYPE_CHECKING:
         options: list[str]
         excluded: list[int]
         fault: tuple[int, str | None] | None
+        # The cluster's timeline with its history file, unless the backup belongs to an earlier cluster.
+        live: tuple[int, str] | None
         # The copy, if its target is already known.
         copy: Copy | None
 
@@ -55,6 +57,8 @@ class Manifest:
     def __init__(self, site: Site, label: str) -> None:
         self.databases: dict[str, int] = {}
         self.locations: dict[str, str] = {}
+        # pgBackRest can exclude only these databases. The others were dropped during the backup, and have lost their PG_VERSION.
+        self.excludable: set[int] = set()
         # The bytes by the OIDs of the tablespace and the database. Both are 0 for other files.
         self.sizes = Counter[tuple[str, int]]()
         command, section = pgbackrest.command(site, "repo-get", f"backup/{site.stanza}/{label}/backup.manifest"), ""
@@ -73,6 +77,8 @@ class Manifest:
     def read(self, section: str, line: str) -> None:
         if section == "[target:file]" and (entry := FILE_ENTRY.match(line)):
             self.sizes[entry[2] or "", int(entry[1] or entry[3] or 0)] += int(entry[4])
+            if line.partition("=")[0].endswith("/PG_VERSION"):
+                self.excludable.add(int(entry[1] or entry[3] or 0))
         elif section == "[db]" and (entry := re.match(r'(.*)=\{"db-id":([0-9]+)', line)):
             self.databases[entry[1]] = int(entry[2])
         elif section == "[backup:target]" and (entry := re.match(r"pg_tblspc/([0-9]+)=(.*)", line)):
@@ -92,8 +98,8 @@ def choose(site: Site, workspace: Workspace, request: ExtractRequestDump, attemp
     except Refusal as refusal:
         raise Refusal("extract_timeline") if refusal.token in ("ambiguous_time", "ambiguous_timeline") else refusal from None
     programs, manifest = workspace.programs(major), Manifest(site, backup["label"])
-    others = (oid for name, oid in manifest.databases.items() if name not in (request["database"], *SYSTEM_DATABASES))
-    excluded = [oid for oid in others if oid >= FIRST_USER_OID and oid not in attempt["included"]]
+    others = {oid for name, oid in manifest.databases.items() if name not in (request["database"], *SYSTEM_DATABASES)}
+    excluded = [oid for oid in sorted(others & manifest.excludable) if oid >= FIRST_USER_OID and oid not in attempt["included"]]
     sizes = [(manifest.locations.get(space, ""), size) for (space, database), size in manifest.sizes.items() if database not in excluded]
     locations = workspace.reserve([*manifest.locations.values(), *request["locations"]], sizes)
     homeless = (oid for oid, location in manifest.locations.items() if location not in locations)
@@ -102,7 +108,7 @@ def choose(site: Site, workspace: Workspace, request: ExtractRequestDump, attemp
     backup["size"] = sum(size for _, size in sizes)
     choice: Choice = {
         "backup": backup, "major": programs["major"], "locations": locations, "options": options, "excluded": excluded,
-        "fault": attempt["fault"], "copy": None,
+        "fault": attempt["fault"], "live": (live["timeline"], live["history"]) if is_own else None, "copy": None,
     }  # fmt: skip
     # pgBackRest opens the archive of another cluster only with the restored pg_control.
     if is_own:
@@ -124,6 +130,11 @@ def find_target(
         found = archive.locate(request["target"] or "latest", request["accepts_loss"], lambda done: progress.report("search", done), fault)
     except target.BackupTooLate:
         return None
+    except Refusal as refusal:
+        has_ended = request["timeline"] is not None and not (choice["live"] and choice["live"][0] == request["timeline"])
+        if has_ended and refusal.token == "wal_absent" and refusal.values[0] == archive.name(archive.newest + 1):
+            raise Refusal("extract_timeline_ended", request["timeline"], request["target"]) from None
+        raise
     lsn, history, segment_bytes = found.lsn, archive.history, archive.segment_bytes
     fetch = restore_command.along(site, history, choice["backup"]["first_segment"], segment_bytes, workspace.data, workspace.scratch)
     settings = {
@@ -138,7 +149,17 @@ def find_target(
         "last_commit": found.time,
         "notes": [damage.warning(found.loss)] if found.loss else [],
         "loss": found.loss,
+        "timeline": history.timeline,
+        "is_abandoned": is_abandoned(history, lsn or archive.backup_end * segment_bytes, choice["live"]),
     }
+
+
+def is_abandoned(history: wal.History, lsn: int, live: tuple[int, str] | None) -> bool | None:
+    """Returns whether the record at an LSN is outside the cluster's history, or None if that is unknown."""
+    timeline = next((ancestor for ancestor, end in history.ends.items() if lsn < end), history.timeline)
+    if not live or (live[0] not in (1, history.timeline) and not live[1]):
+        return None
+    return live[0] != history.timeline and not wal.History(*live).includes(wal.Position(timeline, lsn + 1))
 
 
 def find_fault(site: Site, workspace: Workspace, request: ExtractRequestDump, choice: Choice, copy: Copy) -> damage.Fault | None:

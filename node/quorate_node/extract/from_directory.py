@@ -159,6 +159,8 @@ def copy(workspace: Workspace, request: ExtractRequestDump, progress: Progress) 
         "last_commit": source.last.time if source.last else None,
         "notes": [notice("extract_wal_ends", *source.shortfall())] if source.ends_early else [],
         "loss": None,
+        "timeline": history.timeline,
+        "is_abandoned": None,
     }
 
 

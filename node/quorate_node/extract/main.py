@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 
+from ..common.files import sync_directory
 from ..common.progress import Progress
-from ..common.texts import Refusal
+from ..common.texts import Refusal, notice
 from ..patroni import delayed
 from ..pgbackrest.site import CONFIGURATION, Site
 from ..postgresql import side_copy
@@ -15,6 +17,8 @@ from .workspace import Workspace
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from ..protocol import Dumped, ExtractRequest, ExtractRequestDump
     from .records import Attempt
 
@@ -25,11 +29,24 @@ LEADER_SECONDS = 3
 LACK_OF_SPACE = {"copy_no_space": "extract_no_space", "copy_filled_disk": "extract_filled_disk"}
 
 
+@contextlib.contextmanager
+def guarded(workspace: Workspace, locations: list[str]) -> Iterator[None]:
+    """Unlike `side_copy.guarded`, it does not fail work that has completed. The deletion of the copy frees the disk next."""
+    is_complete = False
+    try:
+        with side_copy.guarded(workspace.root, locations):
+            yield
+            is_complete = True
+    except Refusal:
+        if not is_complete:
+            raise
+
+
 def dump_directory(workspace: Workspace, request: ExtractRequestDump, progress: Progress) -> Dumped | list[int]:
     copy = as_postgres(lambda: from_directory.copy(workspace, request, progress))
 
     def extract() -> Dumped | list[int]:
-        with side_copy.guarded(workspace.root, copy["locations"]):
+        with guarded(workspace, copy["locations"]):
             return dump.extract(workspace, request, copy, progress)
 
     return as_postgres(extract, copy["locations"], workspace.holding)
@@ -40,7 +57,7 @@ def dump_backup(site: Site, workspace: Workspace, request: ExtractRequestDump, a
     choice = as_postgres(lambda: from_backup.choose(site, workspace, request, attempt, progress))
 
     def extract() -> tuple[Dumped | list[int] | None, tuple[int, str | None] | None]:
-        with side_copy.guarded(workspace.root, choice["locations"]):
+        with guarded(workspace, choice["locations"]):
             copy = from_backup.restore(site, workspace, request, choice, progress)
             if not copy:
                 return None, None
@@ -66,7 +83,8 @@ def dump_backup(site: Site, workspace: Workspace, request: ExtractRequestDump, a
 
 def create_dump(node: str, workspace: Workspace, request: ExtractRequestDump) -> object:
     """Leaves only the dump, or nothing after a failure."""
-    progress, result = Progress(), object()
+    progress = Progress()
+    result: Dumped | list[int] | None
     progress.report("search")
     as_postgres(workspace.discard)
     try:
@@ -81,10 +99,28 @@ def create_dump(node: str, workspace: Workspace, request: ExtractRequestDump) ->
             while not (result := dump_backup(Site(node, workspace.installation.bin_dir), workspace, request, attempt, progress)):
                 pass
     except (Refusal, OSError):
-        as_postgres(workspace.discard)
+        # A failed deletion must not hide the cause. quorate tries it again.
+        with contextlib.suppress(OSError):
+            as_postgres(workspace.discard)
         raise
-    as_postgres(workspace.remove_copy)
+    if isinstance(result, dict):
+        try:
+            as_postgres(lambda: keep_only_dump(workspace, result))
+        except OSError as error:
+            result["notes"].append(notice("extract_copy_left", error))
     return result
+
+
+def keep_only_dump(workspace: Workspace, dumped: Dumped) -> None:
+    """The dump may have to wait for a later run, so it must survive a power cut."""
+    for path in [*(f"{workspace.root}/{file['name']}" for file in dumped["files"]), workspace.root, os.path.dirname(workspace.root)]:
+        sync_directory(path)
+    workspace.remove_copy()
+
+
+def keep_dump(workspace: Workspace) -> None:
+    load.drop_unfinished(workspace)
+    workspace.remove_copy()
 
 
 def discard(workspace: Workspace) -> bool:
@@ -121,4 +157,6 @@ def perform_step(node: str, workspace: Workspace, step: ExtractRequest) -> objec
     if step["kind"] == "load":
         progress = Progress()
         return as_postgres(lambda: load.load(workspace, step, progress))
+    if step["kind"] == "keep_dump":
+        return as_postgres(lambda: keep_dump(workspace))
     return as_postgres(lambda: discard(workspace))

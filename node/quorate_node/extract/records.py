@@ -29,3 +29,6 @@ class Copy(TypedDict):
     last_commit: str | None
     notes: list[Notice]
     loss: WalLoss | None
+    timeline: int
+    # Whether the copy has changes that the cluster has abandoned, if that is known.
+    is_abandoned: bool | None

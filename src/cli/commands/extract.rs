@@ -1,5 +1,7 @@
 //! `quorate extract`.
 
+mod recorded;
+
 use std::cell::RefCell;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -192,7 +194,7 @@ fn failure(error: ApplyError) -> Failure {
         ApplyError::Lost(_) => Failure { hints: vec![continues()], ..error.into() },
         ApplyError::Step(step) if step.kind == FailureKind::Exit => {
             let hint = msg!("Correct the problem shown above, then run the command again.");
-            Failure { code: exit::REFUSED, hints: vec![hint], ..error.into() }
+            Failure { code: extract::exit_code(&error), hints: vec![hint], ..error.into() }
         }
         ApplyError::Step(_) => Failure { hints: vec![msg!("Run the same command again.")], ..error.into() },
         ApplyError::Observe(ObserveError::Refused(_)) => Failure { hints: Vec::new(), ..error.into() },
@@ -210,6 +212,15 @@ fn still_held(node: &NodeName) -> Message {
     msg!(
         "The replay of {node} stays held, so that you can extract again. Afterwards, run `quorate extract --release {node}`."
     )
+}
+
+fn still_kept(extraction: &Extraction, place: &str) -> Vec<Message> {
+    let kept = msg!(
+        "The dump is complete, and is kept in {place}. The same command continues with it, and `quorate extract --cancel` deletes it."
+    );
+    let is_load = matches!(extraction.destination, Some(Destination::Database(_)));
+    let other = is_load.then(|| msg!("You can also give `--into` another name, or replace it with `--output FILE`."));
+    [kept].into_iter().chain(other).collect()
 }
 
 /// Runs `extract`.
@@ -261,22 +272,25 @@ fn take(context: &Context, cluster: &Cluster, extraction: &Extraction) -> Result
         })?),
         Some(Destination::Database(_)) | None => None,
     };
-    let (held, shown) = (RefCell::new(None), RefCell::new(Ok(())));
+    let command = recorded::command(std::env::args_os().map(|word| word.to_string_lossy().into_owned()));
+    let operator = run_input::operator(&command, &quorate::inventory::read_text(&context.inventory)?);
+    let (held, kept, shown) = (RefCell::new(None), RefCell::new(Vec::new()), RefCell::new(Ok(())));
     let report = async |report: extract::Report<'_>| match report {
         extract::Report::Held(node) => drop(held.replace(Some(still_held(node)))),
+        extract::Report::Kept(place) => drop(kept.replace(still_kept(extraction, &place))),
         extract::Report::Recovered(extracted) => {
             progress::flush().await;
             drop(shown.replace(show(context, extraction, extracted)));
         }
     };
     let result = on_hosts(context, cluster, async |fleet, events| {
-        extract::extract(cluster, fleet, events, extraction, output, report).await
+        extract::extract(cluster, &operator, fleet, events, extraction, output, report).await
     });
     let extracted = result.map_err(|mut failure| {
         if failure.code >= exit::SIGNALS {
             failure.hints = vec![continues()];
         }
-        failure.hints.extend(held.take());
+        failure.hints.extend(kept.take().into_iter().chain(held.take()));
         failure
     })?;
     shown.into_inner()?;
@@ -295,6 +309,7 @@ fn take(context: &Context, cluster: &Cluster, extraction: &Extraction) -> Result
         let record = json!({
             "node": node, "source": source, "database": extraction.database, "last_commit": dumped.last_commit, "tables": dumped.tables,
             "output": file, "into": database, "held": held.borrow().is_some(), "loss": dumped.loss,
+            "timeline": dumped.timeline, "abandoned": dumped.is_abandoned,
         });
         context.json_lines(VERB)?.record("extracted", &record)?;
     }
@@ -307,6 +322,17 @@ fn show(context: &Context, extraction: &Extraction, Extracted { node, dumped, ..
         Some(time) => msg!("the last commit in the copy on {node} is from {time}"),
         None => msg!("the copy on {node} has no commit after its last checkpoint"),
     });
+    if let Some(timeline) = dumped.timeline {
+        context.remark(msg!("the copy follows timeline {timeline}"));
+    }
+    if dumped.is_abandoned == Some(true) {
+        context.warning(msg!("the copy has changes that the cluster has abandoned in a restore or a failover"));
+    }
+    if dumped.needs.is_some() && matches!(extraction.destination, Some(Destination::File(_))) {
+        context.warning(msg!(
+            "this dump was made for `--into`, so it lacks pg_cron and can have further tables that the named ones need; do not load it with `pg_restore --create`, because quorate drops a database with its temporary name"
+        ));
+    }
     for note in &dumped.notes {
         context.warning(note);
     }
@@ -314,8 +340,10 @@ fn show(context: &Context, extraction: &Extraction, Extracted { node, dumped, ..
         if context.json {
             let record = json!({"database": extraction.database, "role": query.role, "output": query.output});
             context.json_lines(VERB)?.record("query", &record)?;
+            output::note(query.output.trim_end());
+        } else {
+            output::print_exactly(&query.output);
         }
-        output::note(query.output.trim_end());
     }
     for ExtractedTable { name, rows } in &dumped.tables {
         context.remark(plural!(*rows, "table {name} has {count} row", "table {name} has {count} rows"));

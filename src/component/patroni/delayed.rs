@@ -43,6 +43,7 @@ fn hold(node: &NodeName, probe: &Probe, answers: &Answers<'_>) -> Option<Finding
             msg!("the hold of the delayed replica {node} has expired or was overwritten, so the replica is replaying");
         return Some(Finding::degraded(HOLD, node, text).remedy(msg!("Run `quorate extract --release {node}`.")));
     }
+    let expiry = hold.map(|hold| msg!("the hold expires in {age}", age = age(hold.seconds_left)));
     let hold = hold.map(|hold| {
         msg!(
             "the hold has lasted {age}, and the replica keeps {size} of WAL",
@@ -62,7 +63,7 @@ fn hold(node: &NodeName, probe: &Probe, answers: &Answers<'_>) -> Option<Finding
         .filter(|bytes| *bytes > super::NEAR);
     let on_leader = on_leader.map(|bytes| msg!("the leader keeps up to {size} for it", size = size(bytes)));
     let text = Message::clauses(
-        [msg!("the replay of the delayed replica {node} is held")].into_iter().chain(hold).chain(on_leader),
+        [msg!("the replay of the delayed replica {node} is held")].into_iter().chain(hold).chain(on_leader).chain(expiry),
     );
     Some(
         Finding::degraded(HOLD, node, text)

@@ -3,15 +3,16 @@
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
+use serde_json::Value;
 
-use super::{Nodes, refusal};
+use super::{Extraction, Nodes, refusal};
 use crate::apply::{ApplyError, job};
 use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::health::ClusterState;
 use crate::host::{Fleet, Host};
 use crate::message::{Message, msg};
 use crate::observe::Events;
-use crate::protocol::{DumpRequest, Dumped, ExtractStep, JobState, JobStatus};
+use crate::protocol::{DumpRequest, Dumped, ExtractStep, JobState, JobStatus, TaskResult};
 use crate::workflow::task;
 
 const DUMP: &str = "extract";
@@ -20,19 +21,44 @@ pub(super) const LOAD: &str = "extract-load";
 /// The host stops a job that reports nothing for this long. Counting a large table or building its index shows no progress.
 pub(super) const STALL_LIMIT: Duration = Duration::from_secs(12 * 3600);
 
-/// The nodes on which an earlier run of the same command has left its jobs.
+/// The nodes on which an earlier run has left jobs that this run continues.
 #[derive(Default)]
 pub(super) struct Earlier {
     pub(super) dump: Option<NodeName>,
     pub(super) load: Option<NodeName>,
+    /// The key of the dump's job, if the dump is complete. That job may have had another destination.
+    pub(super) dump_key: Option<String>,
 }
 
 pub(super) fn wait_or_cancel() -> Message {
     msg!("Repeat its command to wait for it, or run `quorate extract --cancel`.")
 }
 
-/// Finds the jobs with this key, and removes those that have ended without a result that this run can use.
-pub(super) async fn find(nodes: Nodes<'_>, key: &str) -> Result<Earlier, ApplyError> {
+/// Returns the result of a job whose step has succeeded.
+async fn result_of(host: &Host, job: &JobStatus) -> Result<Option<Value>, ApplyError> {
+    if job.state != JobState::Succeeded {
+        return Ok(None);
+    }
+    let output = job::output(host, &job.name, msg!("listing the jobs")).await?;
+    Ok(if let Ok(TaskResult::Done(result)) = serde_json::from_slice(&output) { Some(result) } else { None })
+}
+
+async fn dump_of(host: &Host, job: &JobStatus) -> Result<Option<Dumped>, ApplyError> {
+    let result = result_of(host, job).await?.and_then(|result| serde_json::from_value::<Dumped>(result).ok());
+    Ok(result.filter(|dumped| !dumped.files.is_empty()))
+}
+
+/// Returns the complete dump that the job with this key has written.
+pub(super) async fn complete_dump(host: &Host, key: &str) -> Result<Option<Dumped>, ApplyError> {
+    match job::status(host, DUMP).await?.filter(|job| job.key == key) {
+        Some(job) => dump_of(host, &job).await,
+        None => Ok(None),
+    }
+}
+
+/// Finds the jobs with this key, or a complete dump that `wanted` can use. It removes the jobs that have ended without such a
+/// result, but refuses to remove a complete dump that has not reached its destination.
+pub(super) async fn find(nodes: Nodes<'_>, key: &str, wanted: Option<&Extraction>) -> Result<Earlier, ApplyError> {
     let hosts: Vec<&Host> = nodes.fleet.with_role(NodeRole::Database).collect();
     let lists = try_join_all(hosts.iter().map(|host| job::list(host))).await?;
     let all = hosts.iter().zip(&lists).flat_map(|(host, jobs)| jobs.iter().map(move |job| (*host, job)));
@@ -40,11 +66,37 @@ pub(super) async fn find(nodes: Nodes<'_>, key: &str) -> Result<Earlier, ApplyEr
     if let Some((host, _)) = own.iter().find(|(_, job)| job.key != key && job.state == JobState::Running) {
         return Err(refusal(msg!("an extraction is running on {node}", node = host.name), wait_or_cancel()));
     }
-    // After a reboot, the work begins again.
-    let is_usable = own.iter().all(|(_, job)| job.key == key && job.state != JobState::Lost);
-    let node_of = |name: &str| own.iter().find(|(_, job)| job.name == name).map(|(host, _)| host.name.clone());
-    if is_usable && node_of(DUMP).is_some() {
-        return Ok(Earlier { dump: node_of(DUMP), load: node_of(LOAD) });
+    let (mut load, mut has_served) = (None, false);
+    for (host, job) in own.iter().filter(|(_, job)| job.name == LOAD) {
+        if job.state != JobState::Running && result_of(host, job).await?.is_none() {
+            job::forget(host, LOAD).await?;
+        } else if job.key == key {
+            load = Some(host.name.clone());
+        } else {
+            has_served = true;
+        }
+    }
+    let mut earlier = None;
+    for (host, job) in own.iter().filter(|(_, job)| job.name == DUMP && !has_served) {
+        let dumped = dump_of(host, job).await?;
+        if let Some(dumped) = dumped.as_ref().filter(|_| job.key != key) {
+            if !wanted.is_some_and(|wanted| wanted.can_use(dumped)) {
+                return Err(refusal(
+                    msg!("the dump of an earlier extraction is kept in {place}", place = dumped.place(&host.name)),
+                    msg!(
+                        "Repeat its command, which `quorate history` shows, or delete the dump with `quorate extract --cancel`."
+                    ),
+                ));
+            }
+        } else if job.key != key || job.state == JobState::Lost {
+            // After a reboot, the work begins again.
+            continue;
+        }
+        let dump_key = dumped.map(|_| job.key.clone());
+        earlier = Some(Earlier { dump: Some(host.name.clone()), load: load.clone(), dump_key });
+    }
+    if let Some(earlier) = earlier {
+        return Ok(earlier);
     }
     clean_up(nodes, own.iter().map(|(host, _)| *host), None).await?;
     Ok(Earlier::default())
@@ -68,14 +120,27 @@ pub(super) async fn clean_up<'a>(
     hosts: impl Iterator<Item = &'a Host>,
     key: Option<&str>,
 ) -> Result<bool, ApplyError> {
+    remove(nodes, hosts, key.as_slice(), None).await
+}
+
+/// Like [`clean_up`], for the jobs with any of these keys. The node `keeper` keeps the dump and its job.
+pub(super) async fn remove<'a>(
+    nodes: Nodes<'_>,
+    hosts: impl Iterator<Item = &'a Host>,
+    keys: &[&str],
+    keeper: Option<&NodeName>,
+) -> Result<bool, ApplyError> {
     let mut hosts: Vec<&Host> = hosts.collect();
     hosts.dedup_by_key(|host| &host.name);
     let clean = async |host: &Host| {
-        let is_other = |job: &JobStatus| [DUMP, LOAD].contains(&job.name.as_str()) && Some(job.key.as_str()) != key;
-        if key.is_some() && job::list(host).await?.iter().any(is_other) {
+        let is_other = |job: &JobStatus| [DUMP, LOAD].contains(&job.name.as_str()) && !keys.contains(&job.key.as_str());
+        if !keys.is_empty() && job::list(host).await?.iter().any(is_other) {
             return Ok(false);
         }
         job::forget(host, LOAD).await?;
+        if keeper == Some(&host.name) {
+            return nodes.query::<()>(host, msg!("keeping the dump"), ExtractStep::KeepDump).await.map(|()| true);
+        }
         job::forget(host, DUMP).await?;
         nodes.query::<bool>(host, msg!("deleting the files of the extraction"), ExtractStep::Discard).await
     };

@@ -19,12 +19,12 @@ pub(super) fn leader(nodes: Nodes<'_>) -> Result<&Host, ApplyError> {
         .ok_or_else(|| refusal(msg!("the cluster has no leader"), msg!("Use `--output` instead of `--into`.")))
 }
 
-/// `earlier` is the node on which an earlier run has started the job.
+/// `earlier` is the node on which an earlier run has started the job. The database in the dump is named after `dump_key`.
 pub(super) async fn create(
     nodes: Nodes<'_>,
     extracted: &Extracted,
     name: &str,
-    key: &str,
+    (dump_key, key): (&str, &str),
     earlier: Option<&NodeName>,
 ) -> Result<(), ApplyError> {
     let needs = extracted.dumped.needs.as_ref().ok_or_else(out_of_order)?;
@@ -33,7 +33,7 @@ pub(super) async fn create(
         prepare(nodes, host, extracted, needs).await?;
     }
     let step = nodes.request(ExtractStep::Load {
-        working_name: format!("{WORKING_PREFIX}{key}"),
+        working_name: format!("{WORKING_PREFIX}{dump_key}"),
         name: name.to_owned(),
         files: extracted.dumped.files.clone(),
         bytes: needs.tablespaces.values().sum(),

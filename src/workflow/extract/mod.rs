@@ -1,7 +1,8 @@
 //! `quorate extract`: takes a database or some tables out of a side copy. design/extract.md explains the method.
 //!
-//! It changes no existing object, so it takes no cluster lock and keeps no record. Its two jobs are its state.
+//! It changes no existing object, so it takes no cluster lock. Its two jobs are its state.
 
+mod history;
 mod hold;
 mod jobs;
 mod load;
@@ -19,12 +20,12 @@ pub use transfer::OutputFile;
 
 use super::restore::{INCOMPLETE_RECOVERY, Target};
 use super::task::{self, Task};
-use crate::apply::ApplyError;
-use crate::cluster::{Cluster, Endpoint, NodeName, NodeRole, sha256};
+use crate::apply::{ApplyError, FailureKind};
+use crate::cluster::{Cluster, Endpoint, NodeName, NodeRole, exit, sha256};
 use crate::health::{ClusterState, Finding};
 use crate::host::{Fleet, Host};
 use crate::message::{Message, msg};
-use crate::observe::{Events, ObserveError, admit_in, brief_state, millis};
+use crate::observe::{Events, ObserveError, Operator, admit_in, brief_state, millis};
 use crate::plan::admission::Command;
 pub use crate::protocol::ExtractedTable;
 use crate::protocol::{DumpRequest, Dumped, ExtractRequest, ExtractStep, LeaderAddress, SourceKind, TaskRequest};
@@ -86,6 +87,8 @@ pub enum Report<'a> {
     Held(&'a NodeName),
     /// The copy was read. The data is transferred next.
     Recovered(&'a Extracted),
+    /// A later step has failed, and the complete dump stays at this place.
+    Kept(String),
 }
 
 impl Extraction {
@@ -108,6 +111,16 @@ impl Extraction {
         let mut key = sha256(json!(parts).to_string().as_bytes());
         key.truncate(12);
         key
+    }
+
+    fn subject(&self) -> String {
+        Self { destination: None, work_directory: None, ..self.clone() }.key()
+    }
+
+    /// Returns whether the dump of a run with another destination has the wanted data. That for a file lacks what a load needs.
+    fn can_use(&self, dumped: &Dumped) -> bool {
+        let fits = |destination: &Destination| matches!(destination, Destination::File(_)) || dumped.needs.is_some();
+        dumped.subject == Some(self.subject()) && self.destination.as_ref().is_some_and(fits)
     }
 }
 
@@ -165,12 +178,22 @@ fn refusal(text: Message, hint: Message) -> ApplyError {
     task::refuse(Finding::down(REFUSAL, "cluster", text).remedy(hint))
 }
 
+/// Returns the exit code of a failed extraction. A step that exits with an error has changed nothing.
+pub fn exit_code(error: &ApplyError) -> u8 {
+    match error {
+        ApplyError::Step(step) if step.kind == FailureKind::Exit => exit::REFUSED,
+        _ => error.exit_code(),
+    }
+}
+
 /// Performs an extraction, or attaches to its jobs. `output` is the file of [`Destination::File`].
 ///
 /// # Errors
-/// [`ApplyError`] if a check refuses it or a step fails. Nothing is left then, unless the connection was lost. A hold always stays.
+/// [`ApplyError`] if a check refuses it or a step fails. Only a complete dump is left then, unless the connection was lost. A hold
+/// always stays.
 pub async fn extract(
     cluster: &Cluster,
+    operator: &Operator,
     fleet: &Fleet,
     events: &Events,
     extraction: &Extraction,
@@ -187,36 +210,47 @@ pub async fn extract(
     let command = if extraction.new_database().is_some() { Command::ExtractInto } else { Command::Extract };
     events.warn(admit_in(cluster, state, command)?);
     let key = extraction.key();
-    let earlier = Box::pin(jobs::find(nodes, &key)).await?;
+    let earlier = Box::pin(jobs::find(nodes, &key, Some(extraction))).await?;
+    let dump_key = earlier.dump_key.as_ref().unwrap_or(&key);
     let host = nodes.host(earlier.dump.as_ref().unwrap_or(&source.node))?;
     let work = async {
         let mut request = dump_request(nodes, extraction, &source, &key);
         if earlier.dump.is_none() {
             request.locations = Box::pin(source::prepare(nodes, extraction, &source)).await?;
         }
-        let dumped: Dumped = jobs::dump(nodes, host, &key, request).await?;
+        let dumped: Dumped = jobs::dump(nodes, host, dump_key, request).await?;
         let extracted = Extracted { node: host.name.clone(), source: source.kind, dumped };
         report(Report::Recovered(&extracted)).await;
         if let Some(output) = output {
             Box::pin(transfer::download(nodes, host, &extracted.dumped, output)).await?;
         } else if let Some(name) = extraction.new_database() {
-            Box::pin(load::create(nodes, &extracted, name, &key, earlier.load.as_ref())).await?;
+            Box::pin(load::create(nodes, &extracted, name, (dump_key, &key), earlier.load.as_ref())).await?;
         }
         Ok(extracted)
     };
-    let result = Box::pin(work).await;
+    let result = Box::pin(history::recorded(nodes, operator, &host.name, Box::pin(work))).await;
     // The jobs continue without this connection.
-    if !matches!(result, Err(ApplyError::Lost(_) | ApplyError::Stopped(_))) {
-        // After a failover, another node has the unfinished database.
-        let hosts = fleet
-            .with_role(NodeRole::Database)
-            .filter(|one| one.name == host.name || extraction.new_database().is_some());
-        if let Err(error) = Box::pin(jobs::clean_up(nodes, hosts, Some(&key))).await {
-            let text = msg!("could not delete the files of the extraction: {error}", error = error.to_string());
-            events.warn(vec![
-                Finding::degraded(REFUSAL, "cluster", text).remedy(msg!("Run `quorate extract --cancel`.")),
-            ]);
+    if matches!(result, Err(ApplyError::Lost(_) | ApplyError::Stopped(_))) {
+        return result;
+    }
+    let clean_up = async {
+        let kept = if result.is_ok() { None } else { jobs::complete_dump(host, dump_key).await? };
+        if let Some(dumped) = &kept {
+            report(Report::Kept(dumped.place(&host.name))).await;
         }
+        // After a failover, another node has the unfinished database.
+        let may_have_loaded = extraction.new_database().is_some() || *dump_key != key;
+        let hosts = fleet.with_role(NodeRole::Database).filter(|one| one.name == host.name || may_have_loaded);
+        jobs::remove(nodes, hosts, &[&key, dump_key], kept.map(|_| &host.name)).await
+    };
+    if let Err(error) = Box::pin(clean_up).await {
+        let text = msg!("could not delete the files of the extraction: {error}", error = error.to_string());
+        let hint = if result.is_ok() {
+            msg!("Run `quorate extract --cancel`.")
+        } else {
+            msg!("Run the same command again. `quorate extract --cancel` would also delete a complete dump.")
+        };
+        events.warn(vec![Finding::degraded(REFUSAL, "cluster", text).remedy(hint)]);
     }
     result
 }
@@ -236,6 +270,7 @@ fn dump_request(nodes: Nodes<'_>, extraction: &Extraction, source: &source::Sour
         writes_dump: extraction.destination.is_some(),
         working_name: extraction.new_database().map(|_| format!("{WORKING_PREFIX}{key}")),
         locations: Vec::new(),
+        subject: extraction.subject(),
         leader: nodes.leader_address(),
     }
 }
