@@ -1,7 +1,11 @@
 //! `quorate extract` on a database with a past, under a writer. db03 is a delayed replica. Debian 13.
 
 mod delayed;
+mod files;
 pub(super) mod from_backup;
+mod guide;
+mod search;
+mod targets;
 
 use std::collections::BTreeMap;
 
@@ -57,7 +61,65 @@ fn from_a_delayed_replica() {
     }
     stage.set("nodes.2.delay", json!("1h"));
     stage.run(crate::change::table::APPLY).exits(0);
-    stage.play(parts![delayed::table_and_database, delayed::last_moment, delayed::already_replayed, delayed::failover]);
+    stage.play(parts![
+        delayed::table_and_database,
+        delayed::dependents,
+        delayed::last_moment,
+        delayed::already_replayed,
+        delayed::failover
+    ]);
+}
+
+/// The parts share one backup, so their tables are newer than it, unless a part takes another one.
+#[test]
+fn from_a_mistake_to_its_repair() {
+    let mut stage = Stage::copy("extract-find");
+    for node in NODES {
+        stage.root(node, COUNT_RECOVERIES);
+    }
+    with_backups(&mut stage);
+    back_up(&stage);
+    stage.play(parts![
+        guide::four_mistakes,
+        guide::dropped_database,
+        search::kinds_of_changes,
+        search::across_a_switchover,
+        files::one_partition,
+        files::other_directory,
+        files::kept_dump,
+        targets::relative_time,
+        targets::restore_before
+    ]);
+}
+
+/// Replaces pgBackRest with a script that records each `restore`, and then runs it.
+const COUNT_RECOVERIES: &str = r#"set -e; mkdir /usr/lib/counted; mv /usr/bin/pgbackrest /usr/lib/counted
+    install -o postgres /dev/null /var/lib/postgresql/recoveries
+    printf '%s\n' '#!/bin/sh' 'for word; do [ "$word" != restore ] || echo >>/var/lib/postgresql/recoveries; done' \
+        'exec /usr/lib/counted/pgbackrest "$@"' | install /dev/stdin /usr/bin/pgbackrest"#;
+
+/// Returns how often the nodes have restored a backup, after [`COUNT_RECOVERIES`].
+fn recoveries(stage: &Stage) -> usize {
+    let count = |node| stage.root(node, "wc -l </var/lib/postgresql/recoveries").parse::<usize>().expect("a number");
+    NODES.into_iter().map(count).sum()
+}
+
+fn back_up(stage: &Stage) {
+    stage.run(&["backup", "now"]).exits(0);
+    // pgBackRest stores the end of a backup in whole seconds.
+    sql(stage, "postgres", "SELECT pg_sleep(1)");
+}
+
+/// Commits statements as one transaction, and returns its ID.
+#[track_caller]
+fn commit(stage: &Stage, database: &str, statements: &str) -> String {
+    let output = sql(stage, database, &format!("BEGIN; SELECT pg_current_xact_id(); {statements}; COMMIT"));
+    output.lines().next().expect("an ID").to_owned()
+}
+
+/// Returns a run's output without its line breaks.
+fn text(run: &Run) -> String {
+    run.out.split_whitespace().chain(run.err.split_whitespace()).collect::<Vec<_>>().join(" ")
 }
 
 fn with_a_past(name: &str) -> (Stage, Past) {
@@ -152,8 +214,7 @@ fn extracted(stage: &Stage, options: &[&[&str]]) -> Value {
 
 #[track_caller]
 fn refused(stage: &Stage, options: &[&[&str]], words: &str) {
-    let run = extract(stage, options).exits(5);
-    let text = (run.out + &run.err).split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = text(&extract(stage, options).exits(5));
     assert!(text.contains(words), "{words:?} is missing in: {text}");
     assert_nothing_left(stage);
 }

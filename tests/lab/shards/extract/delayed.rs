@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{DELAYED, ORDERS, SHOP, extracted, now, problems, refused, sql, wait_for_delay};
+use super::{DELAYED, ORDERS, SHOP, commit, extracted, now, problems, refused, sql, wait_for_delay};
 use crate::change::stage::Stage;
 use crate::change::table::APPLY;
 use crate::harness::until;
@@ -48,6 +48,16 @@ pub(super) fn table_and_database(stage: &mut Stage) {
     stage.wait_until_healthy();
     stage.run(&["plan", "--exit-code"]).exits(0);
     stage.writer().since(begin).assert_uninterrupted();
+}
+
+pub(super) fn dependents(stage: &mut Stage) {
+    sql(stage, SHOP, "CREATE TABLE base AS SELECT 1 AS id; CREATE VIEW above AS TABLE base");
+    let (id, file) = (commit(stage, SHOP, "DROP TABLE base CASCADE"), stage.work().join("base.dump"));
+    let table = ["--before", &id, "--database", SHOP, "--table", "base"];
+    let result = extracted(stage, &[FROM, &table, &["--dependents", "--output", file.to_str().expect("a path")]]);
+    assert_eq!(result["tables"][0]["rows"], 1);
+    assert_eq!(result["missing"], json!([{"kind": "view", "name": "public.above"}]));
+    release(stage, "1h");
 }
 
 fn set_delay(stage: &mut Stage, delay: &str) {

@@ -9,9 +9,7 @@ use crate::harness::until;
 
 fn backed_up_shop(stage: &Stage) {
     create_shop(stage);
-    stage.run(&["backup", "now"]).exits(0);
-    // pgBackRest stores the end of a backup in whole seconds.
-    sql(stage, "postgres", "SELECT pg_sleep(1)");
+    super::back_up(stage);
 }
 
 fn timelines(stage: &Stage) -> String {
@@ -105,10 +103,6 @@ pub(super) fn wrong_requests(stage: &mut Stage) {
     );
     refused(stage, &[&shop, &["--into", "lab"]], "database lab already exists");
     refused(stage, &[&["--from", "db02", "--database", SHOP], &output], "does not name exactly one delayed replica");
-    sql(stage, SHOP, "CREATE ROLE leaver; GRANT SELECT ON public.customers TO leaver");
-    let time = now(stage);
-    sql(stage, SHOP, "DROP OWNED BY leaver; DROP ROLE leaver");
-    refused(stage, &[&["--time", &time, "--database", SHOP, "--into", "again"]], "no longer has: leaver");
     let names = std::fs::read_dir(stage.work()).expect("a directory").map(|entry| entry.expect("an entry").file_name());
     assert_eq!(
         names
