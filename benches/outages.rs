@@ -204,3 +204,76 @@ fn extraction() {
     }
     stage.down();
 }
+
+/// Searches 2 GB of WAL for the changes of a table that still exists. Half of the WAL is from small transactions, and half from bulk changes.
+#[test]
+fn search() {
+    const TABLES: &str = "CREATE TABLE orders (id bigserial PRIMARY KEY, price int, note text); CREATE TABLE events (LIKE orders INCLUDING ALL)";
+    const TENTH: &str =
+        "SET synchronous_commit = off; DO $$DECLARE start pg_lsn = pg_current_wal_insert_lsn(); new bigint; BEGIN
+        FOR n IN 1..1000000 LOOP
+            EXIT WHEN pg_current_wal_insert_lsn() - start > 2 ^ 30 / 10;
+            INSERT INTO orders (price, note) VALUES (n, repeat('x', 100)) RETURNING id INTO new;
+            UPDATE orders SET price = 1 WHERE id = new;
+            INSERT INTO events (price, note) VALUES (n, repeat('x', 100));
+            COMMIT;
+        END LOOP;
+        FOR n IN 1..1000 LOOP
+            EXIT WHEN pg_current_wal_insert_lsn() - start > 2 ^ 31 / 10;
+            new = nextval('orders_id_seq');
+            INSERT INTO orders (price, note) SELECT n, repeat('x', 100) FROM generate_series(1, 10000); COMMIT;
+            UPDATE orders SET price = 0 WHERE id > new; COMMIT;
+            DELETE FROM orders WHERE id > new; COMMIT;
+        END LOOP; END$$";
+    const PLAIN: &str = r#"set -e; cd /var/lib/postgresql; mkdir plain
+        for name in $(ls /mnt/shared/archive/lab/*/*/ | cut -c 1-24 | sort -u | sed -n "/^$0/,/^$1/p" | grep -x '[0-9A-F]*'); do
+            pgbackrest --stanza=lab --no-archive-async archive-get "$name" "$PWD/plain/$name"
+        done
+        /usr/lib/postgresql/17/bin/pg_waldump --path plain --end "$2" "$0" "$1" >/dev/null"#;
+    let mut stage = Stage::copy("bench-search");
+    stage.stop_watching();
+    crate::change::backups::with_backups(&mut stage);
+    let leader = stage.leader();
+    let sql = |script: &str| {
+        let psql = "cd / && runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 lab";
+        fed(&mut stage.lab().shell(leader, psql), script).exits(0).out.trim().to_owned()
+    };
+    sql(TABLES);
+    stage.run(&["backup", "now"]).exits(0);
+    let first = sql("SELECT pg_walfile_name(pg_current_wal_insert_lsn()) FROM pg_sleep(2)");
+    let times = [(); 10].map(|()| {
+        let time = sql("SELECT clock_timestamp()");
+        sql(TENTH);
+        time
+    });
+    let end = sql("SELECT pg_switch_wal()");
+    let last = sql(&format!("SELECT pg_walfile_name('{end}')"));
+    let waiting = "SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'";
+    crate::harness::until("the archive", || (sql(waiting) == "0").then_some(()));
+    stage.wait_for_replay();
+    sql("VACUUM; CHECKPOINT");
+
+    let find = |since| ["extract", "--find", "--database", "lab", "--table", "orders", "--since", since, "--json"];
+    let plain = format!("runuser -u postgres -- sh -c {} {first} {last} {end}", quorate::cluster::shell_word(PLAIN));
+    for _ in 0..3 {
+        let began = std::time::Instant::now();
+        stage.root(leader, &plain);
+        let plain = began.elapsed().as_secs_f64();
+        let fetched = stage.root(leader, "cd /var/lib/postgresql && du -sm plain | cut -f 1 && rm -r plain");
+        let run = stage.run(&find(&times[0])).exits(0);
+        let (seconds, searched) = (run.took.as_secs_f64(), run.records("searched").remove(0));
+        let ratio = seconds / plain;
+        eprintln!("{fetched} MB: plain {plain:.1} s, quorate {seconds:.1} s ({ratio:.2}, target: 2); {searched}");
+    }
+    for (part, since) in [("a tenth", &times[9]), ("all", &times[0])] {
+        let (own, mut watched) = (stage.command(&find(since)), std::process::Command::new("python3"));
+        watched.args([
+            concat!(env!("CARGO_MANIFEST_DIR"), "/benches/restore.py"),
+            "memory",
+            &stage.lab().pids()[leader],
+        ]);
+        let peaks = crate::harness::Run::of(watched.arg(own.get_program()).args(own.get_args())).exits(0).out;
+        eprintln!("peak memory for {part} of the WAL: {}", peaks.trim());
+    }
+    stage.down();
+}

@@ -1,7 +1,8 @@
-"""The helpers of restore.sh.
+"""The helpers of restore.sh and outages.rs.
 
     restore.py segments DIRECTORY FIRST END   creates empty archived segments with the numbers from FIRST to END
     restore.py watch PID COMMAND...           runs a restore, and prints its times (ms) and peak memory (KiB); PID is the host's init
+    restore.py memory PID COMMAND...          runs any job, and prints the peak memory of quorate and of the job's largest processes
 """
 
 from __future__ import annotations
@@ -63,8 +64,24 @@ def watch(root: Path, command: list[str]) -> None:
     print(f"quorate {quorate}\npython {python}")
 
 
+def memory(root: Path, command: list[str]) -> None:
+    peaks: dict[str, int] = {}
+    with subprocess.Popen(command, stdout=sys.stderr) as process:
+        while process.poll() is None:
+            job = [path for path in (root / "proc").iterdir() if path.name.isdigit() and "quorate-job-" in read(path / "cgroup")]
+            for path in (Path(f"/proc/{process.pid}"), *job):
+                name = read(path / "comm").strip()
+                peaks[name] = max(peaks.get(name, 0), peak_memory(path))
+            time.sleep(0.02)
+    if process.returncode != 0 or not any(name.startswith("python") for name in peaks):
+        sys.exit(f"exit code {process.returncode}; the observed processes were {sorted(peaks)}")
+    print(", ".join(f"{name} {peak} KiB" for name, peak in sorted(peaks.items()) if name.startswith(("quorate", "python", "pg"))))
+
+
 if __name__ == "__main__":
     if sys.argv[1] == "segments":
         create_segments(Path(sys.argv[2]), int(sys.argv[3]), int(sys.argv[4]))
+    elif sys.argv[1] == "memory":
+        memory(Path(f"/proc/{sys.argv[2]}/root"), sys.argv[3:])
     else:
         watch(Path(f"/proc/{sys.argv[2]}/root"), sys.argv[3:])
