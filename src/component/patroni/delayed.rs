@@ -63,7 +63,11 @@ fn hold(node: &NodeName, probe: &Probe, answers: &Answers<'_>) -> Option<Finding
         .filter(|bytes| *bytes > super::NEAR);
     let on_leader = on_leader.map(|bytes| msg!("the leader keeps up to {size} for it", size = size(bytes)));
     let text = Message::clauses(
-        [msg!("the replay of the delayed replica {node} is held")].into_iter().chain(hold).chain(on_leader).chain(expiry),
+        [msg!("the replay of the delayed replica {node} is held")]
+            .into_iter()
+            .chain(hold)
+            .chain(on_leader)
+            .chain(expiry),
     );
     Some(
         Finding::degraded(HOLD, node, text)
