@@ -34,6 +34,11 @@ pub enum ExtractStep {
         /// A database that must not exist.
         new_database: Option<String>,
     },
+    /// Returns a checksum of the name of each object in a database of the leader, or nothing if it has no such database.
+    ListObjects {
+        /// The database.
+        database: String,
+    },
     /// Creates a copy, dumps from it and removes it. Returns [`Dumped`].
     Dump(Box<DumpRequest>),
     /// Checks that the leader has the roles and tablespaces. Returns a [`LoadPlace`].
@@ -106,6 +111,10 @@ pub struct DumpRequest {
     pub database: String,
     /// The tables, as the operator has typed them. Without any, the whole database is dumped.
     pub tables: Vec<String>,
+    /// Whether the dump has exactly the objects that the cluster lacks, among the tables and all that belongs with them.
+    pub dependents: bool,
+    /// The result of [`ExtractStep::ListObjects`], if it is known.
+    pub existing: Option<Vec<String>>,
     /// A query that must succeed first.
     pub query: Option<String>,
     /// Its time limit.
@@ -137,6 +146,12 @@ pub struct Dumped {
     pub query: Option<QueryOutput>,
     /// What a load needs, if one follows.
     pub needs: Option<LoadNeeds>,
+    /// The objects that belong with the tables and that the cluster lacks, if that is known.
+    #[serde(default)]
+    pub missing: Option<Vec<MissingObject>>,
+    /// The owners of the objects in a dump with [`DumpRequest::dependents`].
+    #[serde(default)]
+    pub owners: Vec<String>,
     /// The warnings.
     pub notes: Vec<Notice>,
     /// The archived WAL that the copy lacks.
@@ -181,6 +196,15 @@ pub struct ExtractedTable {
     pub name: String,
     /// Its rows, with those of its partitions.
     pub rows: u64,
+}
+
+/// An object of the copy that the cluster lacks, as `pg_identify_object` describes it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissingObject {
+    /// Its type, such as `view`.
+    pub kind: String,
+    /// Its identity.
+    pub name: String,
 }
 
 /// What a cluster must have for the new database.

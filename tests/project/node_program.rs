@@ -24,3 +24,9 @@ fn a_recovery_that_ends_at_damaged_wal_has_failed() {
 fn the_copy_of_an_extraction_is_placed_and_deleted_safely() {
     run("tests.long_extract_copy");
 }
+
+#[test]
+#[ignore = "takes minutes: `make test-full SHARD=offline`"]
+fn extracted_tables_and_old_databases_can_be_loaded() {
+    run("tests.long_extract_dump");
+}

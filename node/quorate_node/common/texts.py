@@ -307,6 +307,14 @@ TEXTS = {
         "Check the name, or choose a time at which the table existed.",
     ),
     "extract_ambiguous_table": Text("more than one table has the name {name}: {names}", "Add the schema, and quote both names as in SQL."),
+    "extract_view": Text("{name} is a view, not a table", "To get it back with the objects that it needs, use `--dependents --output`."),
+    "extract_nothing_missing": Text(
+        "the cluster still has {names}, and every object that belongs there", "To get earlier rows, omit `--dependents`, and use `--into`."
+    ),
+    "extract_tables_exist": Text("the file lacks these tables and their rows, because the cluster has tables of that name: {names}"),
+    "extract_not_included": Text(
+        "the cluster lacks these parts of existing objects, which a dump cannot add: {names}", "Extract their tables with `--into`."
+    ),
     "extract_prepared": Text("prepared transactions that were open at that time are left out: {count}"),
     "extract_large_objects": Text("the tables may refer to large objects, which only an extraction of the whole database includes"),
     "extract_tables_alone": Text(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 
 from ..common.texts import Refusal
+from . import user_code
 from .from_backup import database_directories
 
 TYPE_CHECKING = False
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     class FoundTable(TypedDict):
         oid: int
         name: str
+        is_view: bool
 
 
 # An error lists this many names.
@@ -27,17 +29,19 @@ LAST_COMMIT = "SELECT to_json(to_char(pg_last_xact_replay_timestamp() AT TIME ZO
 DATABASES = "SELECT json_object_agg(datname, json_build_array(oid::bigint, datconnlimit) ORDER BY datname) FROM pg_database"
 
 # A name is first taken as it is typed, with or without its schema. Only then is it read as SQL, with quotes.
-TABLES = r"""
-SELECT coalesce(json_agg(json_build_object('oid', oid::bigint, 'name', format('%I.%I', nspname, relname)) ORDER BY nspname, relname), '[]')
+RELATIONS = r"""
+SELECT coalesce(json_agg(json_build_object(
+    'oid', oid::bigint, 'name', format('%I.%I', nspname, relname), 'is_view', relkind IN ('v', 'm')) ORDER BY nspname, relname), '[]')
 FROM (
     SELECT *, bool_or(is_literal) OVER () AS has_literal FROM (
-        SELECT c.oid, nspname, relname, :'name' IN (relname::text, nspname || '.' || relname) AS is_literal
-        FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p') AND relpersistence <> 't'
+        SELECT c.oid, nspname, relname, relkind, :'name' IN (relname::text, nspname || '.' || relname) AS is_literal
+        FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN (KINDS) AND relpersistence <> 't'
             AND nspname NOT IN ('pg_catalog', 'information_schema')) named
     WHERE is_literal OR (SELECT CASE WHEN :'name' ~ '^(("([^"]|"")+"|[[:alpha:]_]\w*)(\.(?=.)|$)){1,2}$' THEN parse_ident(given) END
         FROM (SELECT :'name'::text OFFSET 0) arguments (given)) IN (ARRAY[relname::text], ARRAY[nspname::text, relname::text])) found
 WHERE is_literal OR NOT has_literal
 """
+TABLES, VIEWS = RELATIONS.replace("KINDS", "'r', 'p'"), RELATIONS.replace("KINDS", "'v', 'm'")
 
 SIMILAR_TABLES = f"""
 SELECT string_agg(oid::regclass::text, ', ') FROM (
@@ -46,20 +50,23 @@ SELECT string_agg(oid::regclass::text, ', ') FROM (
 """
 
 # The tables with their partitions and children, and each object that belongs to one of them or that one of them needs. A foreign key
-# belongs to them only if it references one of them.
-CLOSURE = """
+# belongs to them only if it references one of them. A partition needs its parent, but not the other partitions.
+CLOSURE = f"""
 WITH RECURSIVE family (oid) AS (
     SELECT unnest(:'tables'::oid[]) UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = family.oid),
 needed (classid, objid) AS (
     SELECT 'pg_class'::regclass::oid, oid FROM family
     UNION SELECT next.* FROM needed, LATERAL (
         SELECT refclassid, refobjid FROM pg_depend d WHERE (d.classid, d.objid) = (needed.classid, needed.objid)
+        UNION ALL SELECT tableoid, callee FROM ({user_code.CALLS}) calls WHERE (tableoid, caller) = (needed.classid, needed.objid)
         UNION ALL SELECT d.classid, d.objid FROM pg_depend d
         WHERE (refclassid, refobjid) = (needed.classid, needed.objid) AND deptype IN ('a', 'i')
             AND d.classid <> 'pg_publication_rel'::regclass AND (d.classid, d.objid) NOT IN (
                 SELECT tableoid, oid FROM pg_constraint WHERE contype = 'f'
                     AND NOT (conrelid IN (TABLE family) AND confrelid IN (TABLE family))
-                UNION ALL SELECT tableoid, oid FROM pg_trigger WHERE tgisinternal AND tgconstraint <> 0)) next)
+                UNION ALL SELECT tableoid, oid FROM pg_trigger WHERE tgisinternal AND tgconstraint <> 0)
+            AND NOT (d.classid = 'pg_class'::regclass AND d.objid NOT IN (TABLE family) AND EXISTS (
+                SELECT FROM pg_class WHERE oid = d.objid AND relispartition AND relkind IN ('r', 'p', 'f')))) next)
 """
 
 NEEDED_OBJECTS = f"""{CLOSURE}
@@ -68,11 +75,28 @@ SELECT json_agg(json_build_array(classid::bigint, objid::bigint)) FROM (
 """
 
 # pg_dump reads a pattern in the encoding of the database.
-PATTERNS = f"""{CLOSURE}
+ALL_PATTERNS = """
 SELECT json_agg(encode(convert_to(
     format('"%s"."%s"', replace(nspname, '"', '""'), replace(relname, '"', '""')), getdatabaseencoding()), 'hex'))
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+"""
+
+PATTERNS = f"""{CLOSURE}{ALL_PATTERNS}
 WHERE c.oid IN (TABLE family) OR (:with_needed AND relkind IN ('S', 'r', 'p') AND (c.tableoid, c.oid) IN (TABLE needed))
+"""
+
+DATA_PATTERNS = f"{ALL_PATTERNS} WHERE c.oid = ANY (:'tables'::oid[]) AND relkind IN ('S', 'r')"
+
+# The partitions whose parent is not among the tables or below them.
+LONE_PARTITIONS = f"""{CLOSURE}
+SELECT coalesce(json_agg(inhrelid::bigint), '[]') FROM pg_inherits JOIN pg_class c ON c.oid = inhrelid
+WHERE relispartition AND relkind IN ('r', 'p') AND inhrelid IN (TABLE family) AND inhparent NOT IN (TABLE family)
+"""
+
+# One transaction of pg_dump locks all tables, and a count also locks their indexes.
+LOCKS_PER_TRANSACTION = """
+SELECT to_json(needed) FROM (SELECT count(*) / current_setting('max_connections')::int + 10 FROM pg_class) locks (needed)
+WHERE needed > current_setting('max_locks_per_transaction')::int
 """
 
 # pg_dump leaves out the tables of an extension.
@@ -127,21 +151,25 @@ def open_database(server: Server, name: str) -> int:
     return int(server.execute(f"SELECT count(*) {prepared};\nSELECT format('ROLLBACK PREPARED %L', gid) {prepared} \\gexec", name))
 
 
-def find_tables(server: Server, database: str, names: list[str], last_commit: str | None) -> list[FoundTable]:
+def find_tables(server: Server, database: str, names: list[str], last_commit: str | None, with_views: bool) -> list[FoundTable]:
     tables: dict[int, FoundTable] = {}
     for name in names:
-        found = server.select(TABLES, database, name=name)
+        found = server.select(TABLES, database, name=name) or server.select(VIEWS, database, name=name)
         if not found:
             similar = server.execute(SIMILAR_TABLES, database, name=name)
             raise Refusal("extract_no_table", name, database, last_commit or "-", similar or "-")
         if len(found) > 1:
             raise Refusal("extract_ambiguous_table", name, ", ".join(table["name"] for table in found[:LISTED]))
+        if found[0]["is_view"] and not with_views:
+            raise Refusal("extract_view", found[0]["name"])
         tables[found[0]["oid"]] = found[0]
     return list(tables.values())
 
 
 def count_rows(server: Server, database: str, table: FoundTable) -> ExtractedTable:
-    statement = f"SET statement_timeout = 0; SELECT format('SELECT count(*) FROM %s', {table['oid']}::regclass) \\gexec"
+    """The planner inlines the functions in indexes, constraints and partition keys."""
+    count = f"SELECT format('SELECT count(*) FROM %s', {table['oid']}::regclass) \\gexec"
+    statement = f"BEGIN; {user_code.SET_PATHS}{count}\nROLLBACK"
     return {"name": table["name"], "rows": int(server.execute(statement, database))}
 
 

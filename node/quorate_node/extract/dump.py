@@ -4,10 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import json
-import os
 import re
-import subprocess
 
 from ..common.texts import Refusal, notice
 from ..postgresql import side_copy, wal
@@ -15,24 +12,33 @@ from ..postgresql.installation import Installation
 from ..postgresql.sql import control_data
 from ..restore import inspection
 from ..restore.directories import remove_file, set_recovery_settings
-from . import catalog, from_backup
+from . import catalog, from_backup, user_code
+from .archive import PG_CLASS
+from .missing import Missing
+from .output import Writer
+from .session import Session, without_timeouts
 from .workspace import major_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from typing import Any
 
     from ..common.progress import Progress
     from ..postgresql.sql import Server
-    from ..protocol import Dumped, DumpFile, ExtractRequestDump, QueryOutput
+    from ..protocol import Dumped, DumpFile, ExtractRequestDump, MissingObject, Notice, QueryOutput
     from .records import Copy
     from .workspace import Workspace
 
 # The copy does not outlive a crash. The `--show` query must not change what is dumped.
 SETTINGS = {"fsync": "off", "lc_messages": "C", "log_min_messages": "warning", "default_transaction_read_only": "on"}
 
-# An entry of `pg_restore --list --verbose`: its id, the OIDs of its catalog and of its object, its name, and its dependencies.
-LIST_ENTRY = re.compile(r"^([0-9]+); ([0-9]+) ([0-9]+) (.*)\n(?:;\tdepends on:(.*)\n)?", re.MULTILINE)
+# The replay of a prepared transaction needs these limits even without hot standby. The values are the names in pg_controldata.
+LIMITS = {"max_prepared_transactions": "max_prepared_xacts setting", "max_locks_per_transaction": "max_locks_per_xact setting"}
+
+STATIC_SETTINGS = """
+SELECT json_object_agg(name, setting) FROM pg_settings WHERE name IN ('shared_preload_libraries', 'max_prepared_transactions')
+"""
 
 
 @contextlib.contextmanager
@@ -53,101 +59,125 @@ def recovered(workspace: Workspace, copy: Copy, progress: Progress) -> Iterator[
             progress.report("replay", done * segment_bytes, max(done, last - first + 1) * segment_bytes)
 
     progress.report("replay")
-    settings = {**SETTINGS, "data_directory": data, "external_pid_file": f"{workspace.scratch}/pid"}
+    settings = {**own_settings(workspace), **limits(programs, data, {})}
     with contextlib.ExitStack() as stack:
-        try:
-            server = stack.enter_context(side_copy.recovered(programs, data, "", settings, report, "immediate"))
-        except OSError as error:
-            # An extension's package may be gone, above all for an earlier major version.
-            if "FATAL:  could not access file" not in str(error):
-                raise
-            settings["shared_preload_libraries"] = ""
-            server = stack.enter_context(side_copy.recovered(programs, data, "", settings, report, "immediate"))
+        while True:
+            try:
+                server = stack.enter_context(side_copy.recovered(programs, data, "", settings, report, "immediate"))
+                break
+            except OSError as error:
+                # The replay has recorded in pg_control that the primary's limits were raised.
+                corrected = {**settings, **limits(programs, data, settings)}
+                # An extension's package may be gone, above all for an earlier major version.
+                if "FATAL:  could not access file" in str(error):
+                    corrected["shared_preload_libraries"] = ""
+                if corrected == settings:
+                    raise
+                settings = corrected
         yield server
+
+
+def own_settings(workspace: Workspace) -> dict[str, str]:
+    return {**SETTINGS, "data_directory": workspace.data, "external_pid_file": f"{workspace.scratch}/pid"}
+
+
+def limits(programs: side_copy.Programs, data: str, earlier: dict[str, str]) -> dict[str, str]:
+    control = control_data(Installation(programs["bin_dir"], side_copy.PORT), data)
+    return {name: str(max(int(control[field]), int(earlier.get(name, 0)))) for name, field in LIMITS.items()}
+
+
+def provide_locks(workspace: Workspace, server: Session, database: str) -> None:
+    """Restarts the copy if its lock table is too small. The number of tables is known only after the recovery."""
+    if locks := server.select(catalog.LOCKS_PER_TRANSACTION, database):
+        settings = {**own_settings(workspace), **server.select(STATIC_SETTINGS), "max_locks_per_transaction": str(locks)}
+        copy = side_copy.SideCopy(server.site, workspace.data, server.socket_dir, f"{server.socket_dir}/")
+        copy.stop("fast")
+        copy.launch({"archive_mode": "off", **settings}, lambda: None)
 
 
 def extract(workspace: Workspace, request: ExtractRequestDump, copy: Copy, progress: Progress) -> Dumped | list[int]:
     """Returns the OIDs of further databases to restore instead, if the wanted one has come from an excluded one."""
-    with recovered(workspace, copy, progress) as server:
-        database = request["database"]
+    with recovered(workspace, copy, progress) as started:
+        database, major, dependents = request["database"], major_of(workspace.data), request.get("dependents", False)
+        server = Session(started, major, database)
         oid = catalog.find_database(server, database, workspace.data, request["source"] == "replica")
         if origins := from_backup.excluded_origins(workspace.data, oid):
             return origins
         last_commit = copy["last_commit"] or server.select(catalog.LAST_COMMIT)
         prepared = catalog.open_database(server, database)
+        provide_locks(workspace, server, database)
         notes = copy["notes"] + ([notice("extract_prepared", prepared)] if prepared else [])
-        query = run_query(server, request)
-        tables = catalog.find_tables(server, database, request["tables"], last_commit)
+        query = run_query(QueriedCopy(server, major), request)
+        tables = catalog.find_tables(server, database, request["tables"], last_commit, dependents)
         oids, names, needs = "{" + ",".join(str(table["oid"]) for table in tables) + "}", [], None
-        counted = [catalog.count_rows(server, database, table) for table in tables]
+        counted = [catalog.count_rows(server, database, table) for table in tables if not table["is_view"]]
+        missing, lacking, owners = None, None, list[str]()
         if tables:
-            server.execute(catalog.DETACH, database, tables=oids)
+            user_code.without_event_triggers(server, database, catalog.DETACH, tables=oids)
             if server.execute(catalog.MAY_HAVE_LARGE_OBJECTS, database, tables=oids) == "t":
                 notes.append(notice("extract_large_objects"))
+            if (existing := request.get("existing")) is not None:
+                missing = Missing(server, database, oids, existing)
+                lacking = name_missing(missing, tables, dependents, notes)
         if name := request["working_name"]:
-            server.execute("DROP EXTENSION IF EXISTS pg_cron CASCADE", database)
+            user_code.without_event_triggers(server, database, "DROP EXTENSION IF EXISTS pg_cron CASCADE;")
             needs = catalog.needs(server, database, oids)
             catalog.rename(server, database, name)
             database = name
-        if request["writes_dump"]:
-            names = write_dumps(workspace, server, database, oids if tables else None, needs is not None, progress)
+        writer = Writer(workspace, server, database, oids if tables else None, progress)
+        if needs is not None:
+            names = writer.for_load()
+        elif missing and dependents:
+            names, (owners, warnings) = ["dump"], writer.with_dependents(missing)
+            notes += warnings
+        elif request["writes_dump"]:
+            names = ["dump"]
+            writer.plain()
     files = [describe(workspace.root, name) for name in names]
     return {
         "directory": workspace.root, "files": files, "last_commit": last_commit, "tables": counted, "query": query, "needs": needs,
         "notes": notes, "loss": copy["loss"], "timeline": copy["timeline"], "is_abandoned": copy["is_abandoned"],
-        "subject": request["subject"],
+        "subject": request["subject"], "missing": lacking, "owners": owners,
     }  # fmt: skip
 
 
-def run_query(server: Server, request: ExtractRequestDump) -> QueryOutput | None:
+def name_missing(missing: Missing, tables: list[catalog.FoundTable], dependents: bool, notes: list[Notice]) -> list[MissingObject]:
+    """Returns the objects that `--dependents` adds to the tables."""
+    if not dependents:
+        return missing.names(missing.principal(missing.family))
+    named = {(PG_CLASS, table["oid"]): table["name"] for table in tables}
+    present = ", ".join(name for address, name in named.items() if address not in missing.objects)
+    if not missing.objects:
+        raise Refusal("extract_nothing_missing", present)
+    if present:
+        notes.append(notice("extract_tables_exist", present))
+    return missing.names(missing.principal(named.keys() & missing.objects))
+
+
+class QueriedCopy(inspection.Copy):
+    """The `--show` query has the settings of its role and database, but only its own time limit."""
+
+    def __init__(self, server: Session, major: int) -> None:
+        super().__init__(server.site, server.socket_dir)
+        self.server, self.major = server, major
+
+    def psql(self, statement: str, database: str = "postgres", role: str = "postgres", options: str = "") -> str:
+        return super().psql(statement, database, role, f"{without_timeouts(self.major)} {options}")
+
+    def select(self, statement: str, database: str = "postgres") -> Any:
+        return self.server.select(statement, database)
+
+
+def run_query(copy: QueriedCopy, request: ExtractRequestDump) -> QueryOutput | None:
     if request["query"] is None:
         return None
-    copy, database = inspection.Copy(server.site, server.socket_dir), request["database"]
+    database = request["database"]
     result = inspection.run_query(copy, {"database": database, "query": request["query"], "timeout_ms": request["timeout_ms"]})
     if result["outcome"] == "no_role":
         raise Refusal("upgrade_no_role", database)
     if result["outcome"] != "done":
         raise Refusal("extract_query", result["message"])
     return {"role": result["role"], "output": result["output"]}
-
-
-def write_dumps(workspace: Workspace, server: Server, database: str, tables: str | None, is_loaded: bool, progress: Progress) -> list[str]:
-    """Returns the names of the files. A new database also needs the types, functions and schemas of its tables."""
-    programs = workspace.programs(max(major_of(workspace.data), workspace.programs()["major"]))
-    # Unlike an argument, this variable is never read as a connection string.
-    environment = {"PGHOST": server.socket_dir, "PGPORT": str(server.site.port), "PGDATABASE": database}
-
-    def pg_dump(name: str, *options: str) -> None:
-        path = f"{workspace.root}/{name}"
-        open(path, "wb").close()
-        words = ("--format=custom", "--compress=1", "--no-sync", "--no-subscriptions", f"--file={path}", *options)
-        side_copy.run(programs, "pg_dump", *words, environment=environment, poll=lambda: progress.report("dump", os.path.getsize(path)))
-
-    if tables is None:
-        pg_dump("dump")
-        return ["dump"]
-    patterns = server.select(catalog.PATTERNS, database, tables=tables, with_needed=str(is_loaded))
-    pg_dump("dump", "--no-publications", *(f"--table={os.fsdecode(bytes.fromhex(pattern))}" for pattern in patterns))
-    if not is_loaded:
-        return ["dump"]
-    pg_dump("schema", "--schema-only", "--no-publications")
-    command = [f"{programs['bin_dir']}/pg_restore", "--list", "--verbose", "--create", f"{workspace.root}/schema"]
-    listing = subprocess.run(command, capture_output=True, check=True, encoding="utf-8", errors="replace").stdout
-    needed = {tuple(entry) for entry in json.loads(server.execute(catalog.NEEDED_OBJECTS, database, tables=tables))}
-    with open(f"{workspace.root}/list", "w", encoding="ascii") as file:
-        file.writelines(f"{entry};\n" for entry in needed_entries(listing, needed))
-    return ["dump", "schema", "list"]
-
-
-def needed_entries(listing: str, needed: set[tuple[int, ...]]) -> list[str]:
-    """An entry without an object of its own, such as an ACL, is kept if all entries that it belongs to are."""
-    kept: dict[str, None] = {}
-    for entry, catalog_oid, oid, name, dependencies in LIST_ENTRY.findall(listing):
-        is_needed = (int(catalog_oid), int(oid)) in needed if catalog_oid != "0" else all(one in kept for one in dependencies.split())
-        # Every new database has this schema, so it may have no entry.
-        if is_needed or name.startswith(("SCHEMA - public ", "ACL - SCHEMA public ")):
-            kept[entry] = None
-    return list(kept)
 
 
 def describe(directory: str, name: str) -> DumpFile:

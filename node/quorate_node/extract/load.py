@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 
 from ..common.texts import Refusal
 from ..postgresql import side_copy
 from ..postgresql.psql import SqlError
 from ..restore.directories import tablespaces
-from . import dump
+from . import dump, user_code
+from .session import Session
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -19,9 +21,6 @@ if TYPE_CHECKING:
 
 # The WAL that a node keeps during the load, unless it is a delayed replica, which keeps all of it.
 WAL_BYTES = 4 << 30
-
-# The settings of the extracted database must not affect the load.
-OPTIONS = "-c default_transaction_read_only=off -c statement_timeout=0 -c lock_timeout=0 -c synchronous_commit=local -c role=postgres"
 
 DROP_UNFINISHED = """
 SET statement_timeout = 0;
@@ -74,10 +73,16 @@ def drop_unfinished(workspace: Workspace) -> None:
 def load(workspace: Workspace, request: ExtractRequestLoad, progress: Progress) -> None:
     if any(dump.describe(workspace.root, file["name"]) != file for file in request["files"]):
         raise OSError("the dump does not have its checksum")
-    server, working, root = workspace.server(), request["working_name"], workspace.root
+    working, root, names = request["working_name"], workspace.root, [file["name"] for file in request["files"]]
+    # The dump of an earlier release lacks this file, and for a whole database also the schema.
+    plan = {"settings": [], "script": ""}
+    if "load.json" in names:
+        with open(f"{root}/load.json", encoding="utf-8") as file:
+            plan = json.load(file)
+    server = Session(workspace.server(), workspace.programs()["major"], "postgres", plan["settings"])
     ensure_free(workspace, request["name"])
     drop_unfinished(workspace)
-    environment = {"PGHOST": server.socket_dir, "PGPORT": str(server.site.port), "PGOPTIONS": OPTIONS}
+    environment = {"PGHOST": server.socket_dir, "PGPORT": str(server.site.port), "PGOPTIONS": server.options}
 
     def report() -> None:
         with contextlib.suppress(SqlError):
@@ -87,23 +92,26 @@ def load(workspace: Workspace, request: ExtractRequestLoad, progress: Progress) 
     def run(program: str, database: str, *arguments: str) -> None:
         side_copy.run(workspace.programs(), program, f"--dbname={database}", *arguments, environment=environment, poll=report)
 
-    def load_tables() -> None:
-        schema = ("--exit-on-error", f"--use-list={root}/list", f"{root}/schema")
+    def restore() -> None:
+        selection = [f"--use-list={root}/list"] if "list" in names else []
+        schema = ("--exit-on-error", *selection, f"{root}/schema" if "schema" in names else f"{root}/dump")
         try:
             run("pg_restore", "postgres", "--create", "--section=pre-data", *schema)
-            run("pg_restore", working, "--exit-on-error", "--data-only", f"{root}/dump")
+            # The functions of extensions are not in the dump.
+            server.execute(user_code.SET_PATHS, working)
+            run("pg_restore", working, "--exit-on-error", "--section=data", f"{root}/dump")
             run("pg_restore", working, "--section=post-data", *schema)
         except OSError as error:
+            if not selection:
+                raise
             # The catalog does not show what the body of a function needs.
             raise Refusal("extract_tables_alone", str(error).partition("\n")[0]) from None
 
     try:
         with side_copy.guarded(root, [workspace.live, f"{workspace.live}/pg_wal", *tablespaces(workspace.live).values()]):
-            if len(request["files"]) == 1:
-                run("pg_restore", "postgres", "--exit-on-error", "--create", f"{root}/dump")
-            else:
-                load_tables()
+            restore()
             run("vacuumdb", working, "--analyze-only", "--quiet")
+        server.execute(f"{user_code.RESET_PATHS}{plan['script']}", working)
         server.execute(RENAME, working=working, name=request["name"])
     finally:
         drop_unfinished(workspace)

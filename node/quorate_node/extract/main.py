@@ -12,7 +12,7 @@ from ..patroni import delayed
 from ..pgbackrest.site import CONFIGURATION, Site
 from ..postgresql import side_copy
 from ..postgresql.privileges import as_postgres
-from . import dump, from_backup, from_directory, load, source_wal
+from . import dump, from_backup, from_directory, load, missing, source_wal
 from .workspace import Workspace
 
 TYPE_CHECKING = False
@@ -150,6 +150,8 @@ def perform_step(node: str, workspace: Workspace, step: ExtractRequest) -> objec
         return create_dump(node, workspace, step)
     if step["kind"] == "survey":
         return as_postgres(lambda: load.survey(workspace, step["new_database"]))
+    if step["kind"] == "list_objects":
+        return as_postgres(lambda: missing.existing(workspace, step["database"]))
     if step["kind"] == "prepare_load":
         return as_postgres(lambda: load.prepare(workspace, step["needs"]))
     if step["kind"] == "check_space":

@@ -32,7 +32,7 @@ const NAME_BYTES: usize = 63;
 /// Options of `extract`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = details())]
-#[command(group = clap::ArgGroup::new("work").multiple(true).args(["time", "latest", "from", "timeline", "node", "directory", "database", "table", "output", "into", "show", "ignore"]))]
+#[command(group = clap::ArgGroup::new("work").multiple(true).args(["time", "latest", "from", "timeline", "node", "directory", "database", "table", "dependents", "output", "into", "show", "ignore"]))]
 #[command(group = clap::ArgGroup::new("source").multiple(true).required(true).args(["time", "latest", "from", "release", "cancel"]))]
 pub(crate) struct Extract {
     /// Take the data as it was at this time, given with its UTC offset: '2026-12-01 14:03:00+09:00'
@@ -59,6 +59,9 @@ pub(crate) struct Extract {
     /// Take only this table, with its partitions; the option can be repeated
     #[arg(long, value_name = "NAME")]
     table: Vec<String>,
+    /// Write all that the cluster lacks of the tables: also their views, types and publications, and the foreign keys to them
+    #[arg(long, requires_all = ["table", "output"], conflicts_with = "into")]
+    dependents: bool,
     /// Write the data to this new file, which `pg_restore` reads
     #[arg(long, value_name = "FILE", conflicts_with = "into")]
     output: Option<PathBuf>,
@@ -163,6 +166,7 @@ impl Extract {
             accepts_loss: !self.ignore.is_empty(),
             database: self.database.clone().unwrap_or_default(),
             tables: self.table.clone(),
+            dependents: self.dependents,
             query: self.show.clone().map(|query| (query, self.show_timeout)),
             destination,
         })
@@ -310,6 +314,7 @@ fn take(context: &Context, cluster: &Cluster, extraction: &Extraction) -> Result
             "node": node, "source": source, "database": extraction.database, "last_commit": dumped.last_commit, "tables": dumped.tables,
             "output": file, "into": database, "held": held.borrow().is_some(), "loss": dumped.loss,
             "timeline": dumped.timeline, "abandoned": dumped.is_abandoned,
+            "dependents": extraction.dependents, "missing": dumped.missing, "owners": dumped.owners,
         });
         context.json_lines(VERB)?.record("extracted", &record)?;
     }
@@ -317,7 +322,8 @@ fn take(context: &Context, cluster: &Cluster, extraction: &Extraction) -> Result
     Ok(())
 }
 
-fn show(context: &Context, extraction: &Extraction, Extracted { node, dumped, .. }: &Extracted) -> Result<(), Failure> {
+fn show(context: &Context, extraction: &Extraction, extracted: &Extracted) -> Result<(), Failure> {
+    let Extracted { node, dumped, .. } = extracted;
     context.remark(match &dumped.last_commit {
         Some(time) => msg!("the last commit in the copy on {node} is from {time}"),
         None => msg!("the copy on {node} has no commit after its last checkpoint"),
@@ -348,5 +354,6 @@ fn show(context: &Context, extraction: &Extraction, Extracted { node, dumped, ..
     for ExtractedTable { name, rows } in &dumped.tables {
         context.remark(plural!(*rows, "table {name} has {count} row", "table {name} has {count} rows"));
     }
+    super::extract_missing::show(context, extraction, extracted);
     Ok(())
 }

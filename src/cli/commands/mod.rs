@@ -12,6 +12,7 @@ mod diff;
 mod drill;
 mod explain;
 mod extract;
+mod extract_missing;
 mod failover;
 mod generate;
 mod history;

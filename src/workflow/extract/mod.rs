@@ -55,6 +55,8 @@ pub struct Extraction {
     pub database: String,
     /// The tables. Without any, the whole database is extracted.
     pub tables: Vec<String>,
+    /// Whether the file has exactly the objects that the cluster lacks, among the tables and all that belongs with them.
+    pub dependents: bool,
     /// A query that must succeed first, with its time limit.
     pub query: Option<(String, Duration)>,
     /// Where the data goes. Without a destination, only the query and the counts are shown.
@@ -108,6 +110,7 @@ impl Extraction {
         // A run without `--ignore` must not take over an incomplete dump.
         parts.extend(self.accepts_loss.then(|| json!(INCOMPLETE_RECOVERY)));
         parts.extend(self.work_directory.as_ref().map(|directory| json!({"directory": directory})));
+        parts.extend(self.dependents.then(|| json!("dependents")));
         let mut key = sha256(json!(parts).to_string().as_bytes());
         key.truncate(12);
         key
@@ -216,6 +219,7 @@ pub async fn extract(
     let work = async {
         let mut request = dump_request(nodes, extraction, &source, &key);
         if earlier.dump.is_none() {
+            request.existing = Box::pin(source::existing_objects(nodes, extraction)).await?;
             request.locations = Box::pin(source::prepare(nodes, extraction, &source)).await?;
         }
         let dumped: Dumped = jobs::dump(nodes, host, dump_key, request).await?;
@@ -265,6 +269,8 @@ fn dump_request(nodes: Nodes<'_>, extraction: &Extraction, source: &source::Sour
         accepts_loss: extraction.accepts_loss,
         database: extraction.database.clone(),
         tables: extraction.tables.clone(),
+        dependents: extraction.dependents,
+        existing: None,
         query: extraction.query.as_ref().map(|(query, _)| query.clone()),
         timeout_ms: extraction.query.as_ref().map_or(0, |(_, timeout)| millis(*timeout)),
         writes_dump: extraction.destination.is_some(),

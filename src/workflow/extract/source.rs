@@ -108,3 +108,28 @@ pub(super) async fn prepare(
     }
     Ok(locations)
 }
+
+/// Asks the leader which objects the database has now. Only `--dependents` needs an answer.
+pub(super) async fn existing_objects(
+    nodes: Nodes<'_>,
+    extraction: &Extraction,
+) -> Result<Option<Vec<String>>, ApplyError> {
+    if extraction.tables.is_empty() || extraction.new_database().is_some() {
+        return Ok(None);
+    }
+    let (database, title) = (&extraction.database, msg!("listing the objects that the cluster has"));
+    let step = ExtractStep::ListObjects { database: database.clone() };
+    let leader = nodes.state.leader.as_ref();
+    if !extraction.dependents {
+        let Some(host) = leader.and_then(|leader| nodes.fleet.host(leader)) else { return Ok(None) };
+        return Ok(task::send(host, &title, &nodes.request(step)).await.ok().flatten());
+    }
+    let leader = leader.ok_or_else(|| refusal(msg!("the cluster has no leader"), msg!("Omit `--dependents`.")))?;
+    let existing: Option<Vec<String>> = nodes.query(nodes.host(leader)?, title, step).await?;
+    existing.map(Some).ok_or_else(|| {
+        refusal(
+            msg!("the cluster has no database {database}, with which `--dependents` could compare the copy"),
+            msg!("Omit `--dependents`. `--into` creates a database."),
+        )
+    })
+}
