@@ -106,11 +106,11 @@ class Instance(unittest.TestCase):
         self.space.installation = self.site
         self.addCleanup(as_postgres, self.space.discard)
 
-    def run_program(self, program, *arguments, script=None, fails=False):
+    def run_program(self, program, *arguments, script=None):
         environment = {"PGHOST": str(self.root), "PGUSER": "postgres", "PGCLIENTENCODING": "UTF8", "LC_ALL": "C.UTF-8"}
         command = [self.site.program(program), *arguments]
         done = subprocess.run(command, input=script, user=OWNER, cwd="/", env=environment, capture_output=True, encoding="utf-8")
-        self.assertEqual(done.returncode != 0, fails, done.stderr)
+        self.assertEqual(done.returncode, 0, done.stderr)
         return done
 
     def configure(self, text):
@@ -147,8 +147,8 @@ class Instance(unittest.TestCase):
         existing = main.perform_step("db01", self.space, {"kind": "list_objects", "database": "shop"})
         return self.extract(*tables, dependents=dependents, existing=existing)
 
-    def restore(self, *options, fails=False):
-        return self.run_program("pg_restore", "-d", "shop", *(options or ["-1"]), f"{self.space.root}/dump", fails=fails).stderr
+    def restore(self, *options):
+        return self.run_program("pg_restore", "-d", "shop", *(options or ["-1"]), f"{self.space.root}/dump").stderr
 
     def into(self, *tables):
         working = "quorate_extract_0123456789ab"
@@ -186,6 +186,22 @@ class Dependents(Instance):
                 self.sql("CREATE OR REPLACE VIEW unrelated AS TABLE customers")
                 self.assertEqual(self.contents(), before)
                 self.assertEqual(self.sql("SELECT count(*) FROM totals"), "2")
+
+    def test_the_owners_can_load_the_file_and_so_can_psql(self):
+        self.keep("""
+        CREATE ROLE app; CREATE ROLE analyst; CREATE ROLE both_roles LOGIN IN ROLE app, analyst; GRANT ALL ON SCHEMA public TO app, analyst;
+        SET ROLE app; CREATE TABLE a (id serial PRIMARY KEY); INSERT INTO a SELECT FROM generate_series(1, 5000); GRANT ALL ON a TO analyst;
+        SET ROLE analyst; CREATE TABLE b (id int REFERENCES a); CREATE MATERIALIZED VIEW c AS TABLE a;
+        """)
+        before = self.contents()
+        self.sql("DROP TABLE a CASCADE")
+        with mock.patch("quorate_node.extract.archive.CHUNK_BYTES", 100):
+            self.assertEqual(self.compare("a")["owners"], ["analyst", "app"])
+        self.restore("-1", "--username=both_roles")
+        self.assertEqual(self.contents(), before)
+        self.sql("DROP TABLE a CASCADE")
+        self.sql(self.run_program("pg_restore", "--file=-", f"{self.space.root}/dump").stdout)
+        self.assertEqual(self.contents(), before)
 
     def test_existing_objects_are_left_out(self):
         self.keep(SHOP)
@@ -230,7 +246,8 @@ class Partitions(Instance):
                 self.assertEqual(self.contents(), before)
 
     def test_a_partition_comes_back_with_the_foreign_keys_to_its_parent(self):
-        self.keep(f"{PARTITIONS} CREATE TABLE notes (year int, id int, FOREIGN KEY (year, id) REFERENCES log); INSERT INTO notes VALUES (2, 1)")
+        self.sql(PARTITIONS)
+        self.keep("CREATE TABLE notes (year int, id int, FOREIGN KEY (year, id) REFERENCES log); INSERT INTO notes VALUES (2, 1)")
         before = self.contents()
         for dropped, named in [("log_2", "log_2"), ("log_1, log_2a", "log"), ("log", "log")]:
             with self.subTest(dropped):

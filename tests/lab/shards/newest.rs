@@ -158,7 +158,9 @@ fn node_program() {
     let mut copy = Command::new("cp");
     copy.args(["-r", "node", "templates", "src"]).arg(lab.folder().join("shared"));
     Run::of(copy.current_dir(env!("CARGO_MANIFEST_DIR"))).exits(0);
-    let run = format!("cd /mnt/shared/node && python3 -B -m unittest $(printf 'tests.test_%s ' {TESTS}) tests.long_extract_dump");
+    let run = format!(
+        "cd /mnt/shared/node && python3 -B -m unittest $(printf 'tests.test_%s ' {TESTS}) tests.long_extract_dump"
+    );
     for script in [run.as_str(), INSTALL_NEXT, &run] {
         lab.root("db01", script).exits(0);
     }
