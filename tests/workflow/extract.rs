@@ -20,6 +20,7 @@ fn into(name: &str) -> Extraction {
         accepts_loss: false,
         database: "shop".to_owned(),
         tables: Vec::new(),
+        dependents: false,
         query: None,
         destination: Some(Destination::Database(name.to_owned())),
     }
@@ -105,4 +106,17 @@ fn an_extraction_is_recorded_without_data_and_makes_no_plan_stale() {
     assert_eq!(records.iter().filter_map(exit).collect::<Vec<_>>(), [refused, refused, refused, 0, 0, 0]);
     assert!(records.iter().all(|record| !record.line().contains("Ann")));
     assert_eq!(journals(), before);
+}
+
+#[test]
+fn only_the_dependents_need_the_objects_of_the_leader() {
+    let (world, directory) = (Bench::installed(), tempfile::tempdir().unwrap());
+    let destination = Some(Destination::File(directory.path().join("dump")));
+    let plain = Extraction { tables: vec!["orders".to_owned()], destination, ..into("") };
+    // The simulated leader has no such database.
+    for failing in [None, Some("list_objects")] {
+        let whole = Extraction { dependents: true, ..plain.clone() };
+        assert_eq!((run(&world, &whole, failing), counts(&world)), (Err(None), (0, 0)));
+    }
+    assert_eq!((run(&world, &plain, Some("list_objects")), counts(&world)), (Ok(()), (1, 0)));
 }
