@@ -364,6 +364,8 @@ class DumpRequest(TypedDict):
     accepts_loss: bool
     database: str
     tables: list[str]
+    dependents: bool
+    existing: Optional[list[str]]
     query: Optional[str]
     timeout_ms: int
     writes_dump: bool
@@ -388,6 +390,11 @@ class LoadNeeds(TypedDict):
     tablespaces: dict[str, int]
 
 
+class MissingObject(TypedDict):
+    kind: str
+    name: str
+
+
 class WalLoss(TypedDict):
     first_segment: str
     last_segment: str
@@ -397,7 +404,12 @@ class WalLoss(TypedDict):
     reason: Optional[str]
 
 
-class Dumped(TypedDict):
+class _DumpedOptional(TypedDict, total=False):
+    missing: Optional[list[MissingObject]]
+    owners: list[str]
+
+
+class Dumped(_DumpedOptional):
     directory: str
     files: list[DumpFile]
     last_commit: Optional[str]
@@ -568,6 +580,11 @@ class ExtractStepSurvey(TypedDict):
     new_database: Optional[str]
 
 
+class ExtractStepListObjects(TypedDict):
+    kind: Literal["list_objects"]
+    database: str
+
+
 class ExtractStepDump(DumpRequest):
     kind: Literal["dump"]
 
@@ -604,6 +621,7 @@ ExtractStep = Union[
     ExtractStepHold,
     ExtractStepRelease,
     ExtractStepSurvey,
+    ExtractStepListObjects,
     ExtractStepDump,
     ExtractStepPrepareLoad,
     ExtractStepCheckSpace,
@@ -622,6 +640,10 @@ class ExtractRequestRelease(ExtractStepRelease):
 
 
 class ExtractRequestSurvey(ExtractStepSurvey):
+    port: int
+
+
+class ExtractRequestListObjects(ExtractStepListObjects):
     port: int
 
 
@@ -653,6 +675,7 @@ ExtractRequest = Union[
     ExtractRequestHold,
     ExtractRequestRelease,
     ExtractRequestSurvey,
+    ExtractRequestListObjects,
     ExtractRequestDump,
     ExtractRequestPrepareLoad,
     ExtractRequestCheckSpace,
