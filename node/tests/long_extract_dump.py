@@ -63,7 +63,8 @@ ORDERS = '"Sales; 売上".orders'
 
 PARTITIONS = """
 CREATE TABLE customers (id int PRIMARY KEY); INSERT INTO customers VALUES (1);
-CREATE TABLE log (id serial, year int, customer int REFERENCES customers, CHECK (year > 0), PRIMARY KEY (year, id)) PARTITION BY LIST (year);
+CREATE TABLE log (id serial, year int, customer int REFERENCES customers, CHECK (year > 0), PRIMARY KEY (year, id))
+    PARTITION BY LIST (year);
 CREATE INDEX ON log (customer);
 CREATE TABLE log_1 PARTITION OF log FOR VALUES IN (1);
 CREATE TABLE log_2 PARTITION OF log FOR VALUES IN (2) PARTITION BY HASH (id);
@@ -292,7 +293,7 @@ class OldDatabases(Instance):
         self.assertEqual(self.contents("rescue"), self.contents())
 
     def test_event_triggers_do_not_fire(self):
-        self.keep(f"""
+        self.keep("""
         CREATE TABLE audit (tag text); CREATE MATERIALIZED VIEW one AS SELECT 1; SELECT lo_from_bytea(0, 'large');
         CREATE TABLE member (); ALTER EXTENSION plpgsql ADD TABLE member;
         CREATE FUNCTION record() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (tg_tag); END';

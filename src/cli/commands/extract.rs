@@ -1,5 +1,6 @@
 //! `quorate extract`.
 
+mod missing;
 mod recorded;
 
 use std::cell::RefCell;
@@ -354,6 +355,6 @@ fn show(context: &Context, extraction: &Extraction, extracted: &Extracted) -> Re
     for ExtractedTable { name, rows } in &dumped.tables {
         context.remark(plural!(*rows, "table {name} has {count} row", "table {name} has {count} rows"));
     }
-    super::extract_missing::show(context, extraction, extracted);
+    missing::show(context, extraction, extracted);
     Ok(())
 }

@@ -12,7 +12,6 @@ mod diff;
 mod drill;
 mod explain;
 mod extract;
-mod extract_missing;
 mod failover;
 mod generate;
 mod history;
