@@ -277,7 +277,7 @@ fn take(context: &Context, cluster: &Cluster, extraction: &Extraction) -> Result
         })?),
         Some(Destination::Database(_)) | None => None,
     };
-    let command = recorded::command(std::env::args_os().map(|word| word.to_string_lossy().into_owned()));
+    let command = recorded::command(VERB, std::env::args_os().map(|word| word.to_string_lossy().into_owned()));
     let operator = run_input::operator(&command, &quorate::inventory::read_text(&context.inventory)?);
     let (held, kept, shown) = (RefCell::new(None), RefCell::new(Vec::new()), RefCell::new(Ok(())));
     let report = async |report: extract::Report<'_>| match report {
