@@ -226,6 +226,21 @@ class Dependents(Instance):
         self.assertEqual(self.restore("-1", "--verbose").count("WARNING:  insert or update"), 2)
         self.assertEqual(self.sql(f"SELECT count(*) FROM {ORDERS}; SELECT count(*) FROM pg_constraint WHERE NOT convalidated"), "100\n2")
 
+    def test_a_partitioned_table_that_violates_its_key_costs_only_that_key(self):
+        self.keep("""
+        CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1);
+        CREATE TABLE b (id int REFERENCES a) PARTITION BY LIST (id); CREATE TABLE b_rest PARTITION OF b DEFAULT;
+        """)
+        self.sql("DROP TABLE a CASCADE; INSERT INTO b VALUES (2)")
+        dumped = self.compare("a")
+        self.assertEqual((names(dumped), dumped["notes"]), (["table constraint b_id_fkey on public.b"], []))
+        if self.major >= 18:
+            self.restore()
+        else:
+            for option in ("--single-transaction", "--jobs=1"):
+                self.assertRaisesRegex(AssertionError, r"(?s)Key \(id\)=\(2\).*HINT:  Correct the rows", self.restore, option)
+        self.assertEqual(self.sql("TABLE a"), "1")
+
     def test_the_public_schema_and_an_extension_come_back_in_another_encoding(self):
         self.sql("DROP DATABASE shop; CREATE DATABASE shop ENCODING 'EUC_JP' TEMPLATE template0", "postgres")
         self.keep("CREATE EXTENSION citext; CREATE TABLE 注文 AS SELECT '品'::citext AS 名; CREATE VIEW 一覧 AS TABLE 注文")
@@ -287,10 +302,11 @@ class OldDatabases(Instance):
         self.keep(self.wrapper())
         self.into("words")
         self.assertEqual(self.contents("rescue"), self.contents())
-        self.sql("DROP TABLE words")
-        self.extract("words")
-        self.restore()
-        self.assertEqual(self.contents("rescue"), self.contents())
+        for more, dependents in [("", False), ("DROP FUNCTION plain; DROP EXTENSION unaccent", True)]:
+            self.sql(f"DROP TABLE words; {more}")
+            self.compare("words", dependents=dependents)
+            self.restore()
+            self.assertEqual(self.contents("rescue"), self.contents())
 
     def test_event_triggers_do_not_fire(self):
         self.keep("""

@@ -52,12 +52,11 @@ SELECT json_agg(json_build_array(classid::bigint, objid::bigint, objsubid, check
     encode(convert_to(identity, CASE getdatabaseencoding() WHEN 'SQL_ASCII' THEN 'SQL_ASCII' ELSE 'UTF8' END), 'hex'))) FROM objects
 """
 
-# A partition's index or constraint does not need that of its parent.
 DEPENDENCIES = f"""
 SELECT json_agg(json_build_array(classid::bigint, objid::bigint, objsubid, refclassid::bigint, refobjid::bigint, deptype)) FROM (
     SELECT classid, objid, objsubid, refclassid, refobjid, deptype FROM pg_depend
     UNION ALL SELECT tableoid, caller, 0, tableoid, callee, 'n' FROM ({CALLS}) calls) dependencies
-WHERE objid >= 16384 AND deptype <> 'P' AND (classid, objid) <> (refclassid, refobjid)
+WHERE objid >= 16384 AND (classid, objid) <> (refclassid, refobjid)
 """
 
 RELATIVES = """
@@ -118,9 +117,11 @@ class Graph:
         # A part, such as an index or a trigger, is dropped with its holder even without CASCADE.
         self.needs, self.dependents, self.holders, self.parts = (collections.defaultdict["Address", set["Address"]](set) for _ in range(4))
         self.columns = collections.defaultdict["Address", list[Description]](list)
+        # A partition's index or constraint comes with that of its parent, but does not need it.
+        self.inherited = {(row[0], row[1]): self.whole((row[3], row[4])) for row in rows if row[5] == "P"}
         for catalog, oid, column, other_catalog, other_oid, kind in rows:
             one, other = self.whole((catalog, oid)), self.whole((other_catalog, other_oid))
-            if one == other:
+            if one == other or kind == "P":
                 continue
             self.needs[one].add(other)
             # CASCADE drops only the column, and keeps its table.
@@ -172,7 +173,8 @@ class Missing:
     def principal(self, known: set[Address]) -> list[Address]:
         """Returns the objects that are worth naming besides the known tables. An index or a partition goes without saying."""
         covered, graph = self.objects | known, self.graph
-        found = (one for one in self.objects - known if not graph.holders[one] & covered or "publication" in graph.objects[one].kind)
+        own = (one for one in self.objects - known if graph.inherited.get(one) not in self.objects)
+        found = (one for one in own if not graph.holders[one] & covered or "publication" in graph.objects[one].kind)
         return sorted(found, key=graph.objects.__getitem__)
 
     def names(self, addresses: Iterable[Address]) -> list[MissingObject]:
