@@ -221,7 +221,7 @@ fn refused(stage: &Stage, options: &[&[&str]], words: &str) {
 
 #[track_caller]
 fn assert_nothing_left(stage: &Stage) {
-    let find = r"find /var/lib/postgresql /srv/fast /var/lib/quorate -maxdepth 3 -name '*extract*'; pgrep -a -f '[.]extract/' || true";
+    let find = r"find /var/lib/postgresql /srv/fast /var/lib/quorate -maxdepth 3 -name '*extract*' ! -path /var/lib/quorate/extractions; pgrep -a -f '[.]extract/' || true";
     for node in NODES {
         assert_eq!(stage.root(node, find), "", "{node}");
     }
