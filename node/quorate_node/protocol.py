@@ -304,6 +304,11 @@ class ClientQuery(_ClientQueryOptional):
     patroni_configuration: str
 
 
+class Resolution(TypedDict):
+    options: str
+    limit: Optional[str]
+
+
 RestorePurpose = Literal[
     "replace",
     "in_place",
@@ -320,7 +325,11 @@ RestoreStage = Literal[
 ]
 
 
-class CopyState(TypedDict):
+class _CopyStateOptional(TypedDict, total=False):
+    resolution: Optional[Resolution]
+
+
+class CopyState(_CopyStateOptional):
     target: str
     timeline: Optional[int]
     purpose: RestorePurpose
@@ -361,6 +370,7 @@ class DumpRequest(TypedDict):
     work_directory: Optional[str]
     target: Optional[str]
     timeline: Optional[int]
+    resolution: Optional[Resolution]
     accepts_loss: bool
     database: str
     tables: list[str]
@@ -589,6 +599,10 @@ class ExtractStepDump(DumpRequest):
     kind: Literal["dump"]
 
 
+class ExtractStepFind(DumpRequest):
+    kind: Literal["find"]
+
+
 class ExtractStepPrepareLoad(TypedDict):
     kind: Literal["prepare_load"]
     needs: LoadNeeds
@@ -623,6 +637,7 @@ ExtractStep = Union[
     ExtractStepSurvey,
     ExtractStepListObjects,
     ExtractStepDump,
+    ExtractStepFind,
     ExtractStepPrepareLoad,
     ExtractStepCheckSpace,
     ExtractStepLoad,
@@ -648,6 +663,10 @@ class ExtractRequestListObjects(ExtractStepListObjects):
 
 
 class ExtractRequestDump(ExtractStepDump):
+    port: int
+
+
+class ExtractRequestFind(ExtractStepFind):
     port: int
 
 
@@ -677,6 +696,7 @@ ExtractRequest = Union[
     ExtractRequestSurvey,
     ExtractRequestListObjects,
     ExtractRequestDump,
+    ExtractRequestFind,
     ExtractRequestPrepareLoad,
     ExtractRequestCheckSpace,
     ExtractRequestLoad,
@@ -891,6 +911,15 @@ class LocalPatroni(TypedDict):
     python: str
 
 
+class Located(TypedDict):
+    committed: str
+    lsn: str
+    timeline: int
+    time: str
+    limit: str
+    omitted_commits: int
+
+
 class LogQuery(TypedDict):
     services: list[str]
     messages: bool
@@ -955,6 +984,36 @@ class MeasureStatus(TypedDict):
     now_ms: int
     serving: Optional[tuple[int, int]]
     problem: Optional[str]
+
+
+MistakeKind = Literal[
+    "dropped",
+    "truncated",
+    "changed",
+    "dropped_database",
+]
+
+
+class Mistake(TypedDict):
+    xid: int
+    committed: str
+    timeline: int
+    lsn: str
+    action: MistakeKind
+    tables: list[str]
+    inserted: int
+    updated: int
+    deleted: int
+
+
+class Mistakes(TypedDict):
+    since: str
+    until: Optional[str]
+    transactions: list[Mistake]
+    omitted: int
+    wal_bytes: int
+    used_copy: bool
+    notes: list[Notice]
 
 
 class NetworkTests(TypedDict):
@@ -1476,6 +1535,13 @@ class RestoreStepPrepare(TypedDict):
     timeline: Optional[int]
     purpose: RestorePurpose
     accepts_loss: bool
+    resolution: Optional[Resolution]
+
+
+class RestoreStepLocate(TypedDict):
+    kind: Literal["locate"]
+    xid: int
+    timeline: Optional[int]
 
 
 class RestoreStepDescribe(TypedDict):
@@ -1545,6 +1611,7 @@ RestoreStep = Union[
     RestoreStepCheckNoBackup,
     RestoreStepMark,
     RestoreStepPrepare,
+    RestoreStepLocate,
     RestoreStepDescribe,
     RestoreStepListSlots,
     RestoreStepRecordTest,

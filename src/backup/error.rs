@@ -6,7 +6,7 @@ use crate::health::SetAsideData;
 use crate::host::HostError;
 use crate::message::{Message, Phrase, ToMessage, impl_error, msg, phrase};
 use crate::observe::ObserveError;
-use crate::protocol::{Notice, RestorePurpose};
+use crate::protocol::{Notice, Resolution, RestorePurpose};
 
 /// The purpose of a script on the nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,6 +108,7 @@ pub struct OtherRestore {
     pub(crate) purpose: RestorePurpose,
     pub(crate) target: String,
     pub(crate) timeline: Option<u32>,
+    pub(crate) resolution: Option<Resolution>,
     /// Whether recovery has reached the target.
     pub(crate) is_finished: bool,
 }
@@ -127,9 +128,10 @@ impl OtherRestore {
             word @ ("latest" | "undo") => format!("--{word}"),
             time => format!("--time '{time}'"),
         };
-        let target = match self.timeline {
-            Some(timeline) => format!("{target} --timeline {timeline}"),
-            None => target,
+        let target = match (&self.resolution, self.timeline) {
+            (Some(Resolution { options, limit: Some(_) }), _) => options.clone(),
+            (_, Some(timeline)) => format!("{target} --timeline {timeline}"),
+            (_, None) => target,
         };
         let options = match self.purpose {
             RestorePurpose::Replace => target,
@@ -338,7 +340,7 @@ impl BackupError {
                 vec![msg!("Run `quorate backup now`, which reports the cause in more detail.")]
             }
             Self::InvalidTime(_) => vec![msg!(
-                "Give the date, the time and the UTC offset, as in '2026-12-01 14:03:00+09:00'. For UTC, write '2026-12-01 05:03:00Z'."
+                "Give the date, the time and the UTC offset, as in '2026-12-01 14:03:00+09:00'. For UTC, write '2026-12-01 05:03:00Z'. The seconds are optional, and '10 minutes ago' works too."
             )],
             Self::FutureTime(_) => {
                 vec![msg!("Choose a time at least a few seconds in the past, and check the UTC offset.")]

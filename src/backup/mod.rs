@@ -9,6 +9,7 @@ pub(crate) mod nodes;
 pub(crate) mod set_aside;
 mod take;
 
+pub use crate::protocol::{Mistake, MistakeKind, Mistakes};
 pub use error::{BackupError, CONTINUES, OtherRestore, STILL_STOPPED, ScriptFailure, Task};
 pub use expire::{EXPIRING, PlannedExpiry, expire, plan_expiry};
 pub use list::{BackupSet, READING, list};

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Notice, WalLoss};
+use super::{Notice, Resolution, WalLoss};
 use crate::cluster::NodeName;
 
 /// A step, with the port of the cluster's PostgreSQL servers.
@@ -41,6 +41,8 @@ pub enum ExtractStep {
     },
     /// Creates a copy, dumps from it and removes it. Returns [`Dumped`].
     Dump(Box<DumpRequest>),
+    /// Reads the archived WAL from the target's time on, and returns the [`Mistakes`] in the database or its tables.
+    Find(Box<DumpRequest>),
     /// Checks that the leader has the roles and tablespaces. Returns a [`LoadPlace`].
     PrepareLoad {
         /// What the new database needs.
@@ -105,6 +107,8 @@ pub struct DumpRequest {
     pub target: Option<String>,
     /// The timeline that the operator has named.
     pub timeline: Option<u32>,
+    /// The options from which the target was computed.
+    pub resolution: Option<Resolution>,
     /// Whether recovery may end before its target.
     pub accepts_loss: bool,
     /// The database.
@@ -223,4 +227,60 @@ pub struct LoadPlace {
     pub directory: String,
     /// See [`ExtractStep::CheckSpace`].
     pub locations: BTreeMap<String, u64>,
+}
+
+/// The result of [`ExtractStep::Find`].
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct Mistakes {
+    /// The beginning of the searched period, in UTC.
+    pub since: String,
+    /// The time of the last transaction that the search has seen.
+    pub until: Option<String>,
+    /// The transactions, oldest first.
+    pub transactions: Vec<Mistake>,
+    /// The number of older drops and truncations that are not listed.
+    pub omitted: u64,
+    /// The size of the searched WAL.
+    pub wal_bytes: u64,
+    /// Whether the names of the tables needed a side copy.
+    pub used_copy: bool,
+    /// The warnings.
+    pub notes: Vec<Notice>,
+}
+
+/// A committed transaction that may have been a mistake.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mistake {
+    /// Its ID.
+    pub xid: u32,
+    /// The time of its commit, in UTC.
+    pub committed: String,
+    /// The timeline of its commit.
+    pub timeline: u32,
+    /// The LSN of its commit.
+    pub lsn: String,
+    /// What it has done.
+    pub action: MistakeKind,
+    /// The tables with their schemas, quoted as in SQL.
+    pub tables: Vec<String>,
+    /// The rows that it has inserted.
+    pub inserted: u64,
+    /// The rows that it has updated.
+    pub updated: u64,
+    /// The rows that it has deleted.
+    pub deleted: u64,
+}
+
+/// What a transaction has done.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum MistakeKind {
+    /// It has dropped the tables.
+    Dropped,
+    /// It has truncated them.
+    Truncated,
+    /// It has inserted, updated or deleted rows.
+    Changed,
+    /// It has dropped the database.
+    DroppedDatabase,
 }

@@ -38,8 +38,8 @@ pub use probe::{
 };
 pub use release::*;
 pub use restore::{
-    CopyState, ReplicationSlot, RestorePurpose, RestoreStage, RestoreState, RestoreStep, Restored, ServerRole,
-    Shortfall, Verified, WalLoss,
+    CopyState, Located, ReplicationSlot, Resolution, RestorePurpose, RestoreStage, RestoreState, RestoreStep, Restored,
+    ServerRole, Shortfall, Verified, WalLoss,
 };
 pub use runtime::*;
 use serde::{Deserialize, Serialize};

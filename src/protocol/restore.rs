@@ -31,6 +31,15 @@ pub enum RestoreStep {
         purpose: RestorePurpose,
         /// Whether recovery may end at a damaged or missing segment before its target.
         accepts_loss: bool,
+        /// The options from which the target was computed.
+        resolution: Option<Resolution>,
+    },
+    /// Searches the archive for the commit of a transaction, and returns it as [`Located`].
+    Locate {
+        /// The ID of the transaction.
+        xid: u64,
+        /// The timeline that the operator has named.
+        timeline: Option<u32>,
     },
     /// Returns the [`Restored`] copy.
     Describe,
@@ -74,6 +83,32 @@ pub enum RestoreStep {
     Discard,
     /// Deletes the copy and the previous data.
     Forget,
+}
+
+/// The options from which a recovery target was computed. They could mean another one later, so unfinished work keeps them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Resolution {
+    /// The options as they are typed in a shell.
+    pub options: String,
+    /// The LSN of the first record that recovery must leave out. It takes precedence over the time.
+    pub limit: Option<String>,
+}
+
+/// The result of [`RestoreStep::Locate`].
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct Located {
+    /// The time of the commit, in UTC.
+    pub committed: String,
+    /// Its LSN.
+    pub lsn: String,
+    /// A timeline whose history has it.
+    pub timeline: u32,
+    /// The time just before the commit.
+    pub time: String,
+    /// See [`Resolution::limit`].
+    pub limit: String,
+    /// The other commits between the limit and this one.
+    pub omitted_commits: u64,
 }
 
 /// The use of a restored copy.
@@ -141,6 +176,9 @@ pub struct CopyState {
     pub target: String,
     /// The timeline that the operator has named.
     pub timeline: Option<u32>,
+    /// The options from which the target was computed.
+    #[serde(default)]
+    pub resolution: Option<Resolution>,
     /// Its use.
     pub purpose: RestorePurpose,
     /// The last completed stage.

@@ -73,6 +73,7 @@ impl World {
         node.copy = Some(CopyState {
             target,
             timeline: None,
+            resolution: None,
             purpose,
             stage: RestoreStage::Planned,
             is_released: false,

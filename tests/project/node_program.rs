@@ -30,3 +30,9 @@ fn the_copy_of_an_extraction_is_placed_and_deleted_safely() {
 fn extracted_tables_and_old_databases_can_be_loaded() {
     run("tests.long_extract_dump");
 }
+
+#[test]
+#[ignore = "takes minutes: `make test-full SHARD=offline`"]
+fn a_mistake_is_found_in_the_archive_and_left_out() {
+    run("tests.long_find");
+}

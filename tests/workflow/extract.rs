@@ -17,6 +17,7 @@ fn into(name: &str) -> Extraction {
         work_directory: None,
         target: Some(Target::Latest),
         timeline: None,
+        resolution: None,
         accepts_loss: false,
         database: "shop".to_owned(),
         tables: Vec::new(),

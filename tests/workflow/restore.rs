@@ -15,7 +15,7 @@ use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Data, Fault, RestoreNode, Shared, asks, task_of};
 
 fn workflow(target: Target, purpose: RestorePurpose) -> Restore {
-    let request = RestoreRequest { target, timeline: None, purpose, node: None, accepts_loss: false };
+    let request = RestoreRequest { target, timeline: None, resolution: None, purpose, node: None, accepts_loss: false };
     Restore::new(request, Checks::default(), "restore --latest", true)
 }
 

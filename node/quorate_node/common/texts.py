@@ -297,6 +297,41 @@ TEXTS = {
         "Repeat the command when the leader is reachable, or extract from a backup. To accept the loss, add `--ignore "
         "recovery.incomplete`.",
     ),
+    "xid_unknown": Text(
+        "the WAL archive has no commit of transaction {xid}",
+        "The transaction was rolled back, is a subtransaction, or is older than the backups. `quorate extract --find` lists the IDs.",
+    ),
+    "xid_ambiguous": Text(
+        "transaction {xid} was committed on more than one timeline: {timelines}", "Choose one of these timelines with `--timeline`."
+    ),
+    "xid_other_history": Text("the data in {path} is not on the timeline of that transaction", "Use `--time`, or omit `--from`."),
+    "xid_wrapped": Text(
+        "the WAL archive has more than one transaction with the ID {xid}, because the IDs have wrapped around", "Use `--time` instead."
+    ),
+    "xid_unreadable": Text(
+        "the search for transaction {xid} needs WAL segment {segment}, which is missing or damaged",
+        "Repair the archive, or use `--time` instead. If that segment is on another timeline, name yours with `--timeline`.",
+    ),
+    "find_later_start": Text("the search begins at {time}, because there is no earlier backup"),
+    "find_other_timelines": Text(
+        "the archive also has WAL on other timelines, which were not searched: {timelines}; `--timeline` selects one"
+    ),
+    "find_unreadable": Text(
+        "the search ends at about {time}, because WAL segment {segment} is missing or damaged",
+        "Add `--ignore recovery.incomplete` to see the transactions before that, or choose a later time for `--since`.",
+    ),
+    "find_locked": Text("transaction {xid} at {time} has deleted files, but a locked catalog hides their tables"),
+    "find_not_replayed": Text(
+        "the copy that names the tables cannot be read at LSN {lsn}",
+        "Choose an earlier time for `--since`, so that an earlier backup is used. `quorate backup list` shows the backups.",
+    ),
+    "find_no_database": Text(
+        "database {name} does not exist, and was not dropped since {time}", "Check the name, or choose an earlier time for `--since`."
+    ),
+    "find_no_table": Text(
+        "table {name} does not exist in database {database}, and was not dropped since {time}",
+        "Check the name, or choose an earlier time for `--since`. Without `--table`, quorate lists all dropped tables.",
+    ),
     "extract_no_database": Text(
         "database {name} does not exist in the copy, which has these: {names}",
         "Check the name, or choose a time at which the database existed.",

@@ -126,6 +126,7 @@ def find_target(
 ) -> Copy | None:
     """Returns None if the backup ended after the target. A failed read looks like the end of the archive, so `latest` has an LSN too."""
     archive, fault = archived_wal(site, workspace, choice, pg_path), damage.Fault(*choice["fault"]) if choice["fault"] else None
+    archive.limit = target.limit_of(request.get("resolution"))
     try:
         found = archive.locate(request["target"] or "latest", request["accepts_loss"], lambda done: progress.report("search", done), fault)
     except target.BackupTooLate:

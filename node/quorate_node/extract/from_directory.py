@@ -15,7 +15,7 @@ from ..postgresql.installation import Installation
 from ..postgresql.privileges import PREVIOUS_HOLDING
 from ..postgresql.psql import SqlError
 from ..postgresql.sql import control_data
-from ..restore import files, planning, space
+from ..restore import files, planning, space, target
 from ..restore.directories import tablespaces, version_directories
 from . import source_wal
 from .workspace import major_of
@@ -80,13 +80,16 @@ class Source:
             known = segments.numbers
             segments.collect(self.redo, leader, downloads, check)
             if self.redo in segments.numbers and self.target:
-                pg_waldump = self.programs.program("pg_waldump")
-                self.last, self.following = segments.search(pg_waldump, self.target, lambda done: progress.report("search", done))
+                pg_waldump, limit = self.programs.program("pg_waldump"), target.limit_of(request.get("resolution"))
+                self.last, self.following = segments.search(pg_waldump, self.target, limit, lambda done: progress.report("search", done))
             # pg_waldump stops at a damaged record, so only the leader's own commit proves that the WAL is complete.
             has_all = self.following or (leader and self.last and self.last.lsn >= leader.start)
             if has_all or not leader or not self.target or (downloads and segments.numbers == known):
                 break
         self.ends_early = bool(self.is_replica and self.target and not has_all)
+        # An LSN names a transaction only within one history.
+        if (limit := target.limit_of(request.get("resolution"))) and not history.includes(wal.Position(request["timeline"] or 0, limit)):
+            raise Refusal("xid_other_history", self.path)
         if self.redo not in segments.numbers:
             raise Refusal("extract_incomplete_source", self.path)
         return segments
@@ -140,8 +143,8 @@ def copy(workspace: Workspace, request: ExtractRequestDump, progress: Progress) 
         parts.append((source.tablespace_files(location), workspace.holding_of(location)))
     with side_copy.guarded(workspace.root, map(workspace.holding_of, mounted)):
         done = 0
-        for paths, target in parts:
-            done += copy_files(paths, target, progress, done, total) if paths else 0
+        for paths, directory in parts:
+            done += copy_files(paths, directory, progress, done, total) if paths else 0
     # As in a base backup, this file is read last. Its recovery point then covers every page of the copy.
     shutil.copyfile(f"{path}/global/pg_control", f"{workspace.data}/global/pg_control")
     control = control_data(source.programs, workspace.data)

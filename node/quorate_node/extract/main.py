@@ -12,14 +12,14 @@ from ..patroni import delayed
 from ..pgbackrest.site import CONFIGURATION, Site
 from ..postgresql import side_copy
 from ..postgresql.privileges import as_postgres
-from . import dump, from_backup, from_directory, load, missing, source_wal
+from . import dump, find, from_backup, from_directory, load, missing, source_wal
 from .workspace import Workspace
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from ..protocol import Dumped, ExtractRequest, ExtractRequestDump
+    from ..protocol import Dumped, ExtractRequest, ExtractRequestDump, ExtractRequestFind, Mistakes
     from .records import Attempt
 
 # The hold must not wait long for a leader that does not respond.
@@ -123,6 +123,17 @@ def keep_dump(workspace: Workspace) -> None:
     workspace.remove_copy()
 
 
+def find_mistakes(node: str, workspace: Workspace, request: ExtractRequestFind) -> Mistakes:
+    if not os.path.exists(CONFIGURATION):
+        raise Refusal("not_set_up")
+    as_postgres(workspace.discard)
+    try:
+        as_postgres(workspace.create)
+        return find.search(Site(node, workspace.installation.bin_dir), workspace, request, Progress())
+    finally:
+        as_postgres(workspace.discard)
+
+
 def discard(workspace: Workspace) -> bool:
     existed = workspace.discard()
     load.drop_unfinished(workspace)
@@ -148,6 +159,8 @@ def perform_step(node: str, workspace: Workspace, step: ExtractRequest) -> objec
         return delayed.release()
     if step["kind"] == "dump":
         return create_dump(node, workspace, step)
+    if step["kind"] == "find":
+        return find_mistakes(node, workspace, step)
     if step["kind"] == "survey":
         return as_postgres(lambda: load.survey(workspace, step["new_database"]))
     if step["kind"] == "list_objects":

@@ -13,13 +13,15 @@ from typing import NamedTuple
 from ..patroni.configuration import rewind_login
 from ..postgresql import wal, wire
 from ..restore.directories import remove_tree
-from ..restore.target import TIMESTAMP, TRANSACTION_END
+from ..restore.target import TIMESTAMP, TRANSACTION_END, is_after
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Callable
 
     from ..protocol import LeaderAddress
+
+    Neighbors = tuple["Commit | None", "Commit | None"]
 
 # A message of the client has at most 1 MiB, and a byte has two digits.
 CHUNK_BYTES = 256 << 10
@@ -120,16 +122,16 @@ class SourceWal:
         with open(f"{self.directory}/{wal.history_name(self.history.timeline)}", "w", encoding="utf-8") as file:
             file.write(self.history.text)
 
-    def search(self, pg_waldump: str, target: str, report: Callable[[int], None]) -> tuple[Commit | None, Commit | None]:
+    def search(self, pg_waldump: str, target: str, limit: int | None, report: Callable[[int], None]) -> Neighbors:
         """Returns the last transaction that ended by the target, and the first one after it."""
         ends = [wal.segment_name(1, number, self.segment_bytes) for number in (self.numbers.start, self.numbers.stop - 1)]
         command, last = [pg_waldump, "-p", f"{self.directory}/scan", "-r", "Transaction", *ends], None
-        environment, quiet, limit = {"LC_ALL": "C", "TZ": "UTC"}, subprocess.DEVNULL, target.removesuffix("+00")
+        environment, quiet = {"LC_ALL": "C", "TZ": "UTC"}, subprocess.DEVNULL
         with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=quiet, encoding="utf-8", errors="replace") as dump:
             for line in dump.stdout or ():
                 if (record := TRANSACTION_END.match(line, len("rmgr: "))) and (times := TIMESTAMP.findall(line)):
                     commit = Commit(wal.parse_lsn(record[1]), f"{times[-1]}+00")
-                    if times[-1] > limit:
+                    if is_after(commit.lsn, times[-1], target, limit):
                         dump.kill()
                         return last, commit
                     last = commit

@@ -70,6 +70,8 @@ class ArchivedWal:
         self.backup_start = wal.segment_number(backup["first_segment"], segment_bytes)
         self.backup_end = wal.segment_number(backup["last_segment"], segment_bytes)
         self.newest = wal.segment_number(backup["newest_segment"], segment_bytes)
+        # The first record that a recovery must leave out.
+        self.limit: int | None = None
 
     def name(self, number: int) -> str:
         return self.history.segment_name(number, self.segment_bytes)
@@ -122,6 +124,7 @@ class ArchivedWal:
         attempts = 3
         while True:
             search = target.Search(self.site, self.pg_path, f"{self.scratch}/scan", self.history, self.segment_bytes)
+            search.limit = self.limit
             try:
                 lsn = search.find(recovery_target, self.backup["last_segment"], report, end)
             except target.Unreadable as stop:

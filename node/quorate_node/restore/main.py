@@ -16,7 +16,7 @@ from ..pgbackrest import spool
 from ..pgbackrest.site import Site
 from ..postgresql import side_copy
 from ..postgresql.privileges import as_postgres
-from . import damage, recovery, steps
+from . import damage, recovery, steps, transaction
 from .directories import Directories
 
 TYPE_CHECKING = False
@@ -122,6 +122,8 @@ def perform(site: Site, step: RestoreStep) -> object:
         return as_postgres(lambda: steps.status(site, os.path.exists(HOLD)))
     if step["kind"] == "mark":
         return as_postgres(lambda: steps.mark(site, step["target"]))
+    if step["kind"] == "locate":
+        return as_postgres(lambda: transaction.locate(site, step["xid"], step["timeline"]))
     if step["kind"] == "list_slots":
         return as_postgres(lambda: steps.list_slots(site, step["target"]))
     if step["kind"] in ("hold", "release"):
@@ -175,6 +177,11 @@ def perform_locked(site: Site, step: RestoreStep) -> object:
     return as_postgres(lambda: functions[step["kind"]](site))
 
 
+SCHEDULED: RestoreStepPrepare = {
+    "kind": "prepare", "target": "latest", "timeline": None, "resolution": None, "purpose": "scheduled", "accepts_loss": False,
+}  # fmt: skip
+
+
 def rehearse(site: Site) -> Restored:
     with locked(site, 0):
         directories = Directories(site.data)
@@ -186,7 +193,7 @@ def rehearse(site: Site) -> Restored:
                 raise Refusal("busy")
             as_postgres(lambda: recovery.discard(site))
         try:
-            prepare(site, {"kind": "prepare", "target": "latest", "timeline": None, "purpose": "scheduled", "accepts_loss": False})
+            prepare(site, SCHEDULED)
             return as_postgres(lambda: steps.describe(site))
         finally:
             as_postgres(lambda: recovery.discard(site))

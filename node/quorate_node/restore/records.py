@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ..protocol import RestorePurpose, RestoreStage, WalLoss
+from ..protocol import Resolution, RestorePurpose, RestoreStage, WalLoss
 
 
 class Slot(TypedDict):
@@ -59,6 +59,8 @@ class Wanted(TypedDict):
 
 
 class Searched(TypedDict, total=False):
+    # The options from which the target was computed.
+    resolution: Resolution | None
     # The time of the transaction at the recovery target.
     last_transaction: str | None
     # The loss that the search has found, so that the recovery target is before the requested one.

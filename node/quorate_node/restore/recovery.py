@@ -37,6 +37,7 @@ def new_plan(request: RestoreStepPrepare, live: Live, locations: list[str]) -> P
     return {
         "target": request["target"],
         "timeline": request["timeline"],
+        "resolution": request.get("resolution"),
         "purpose": request["purpose"],
         "stage": "planned",
         "is_released": False,
@@ -89,6 +90,7 @@ def plan_restore(site: Site, request: RestoreStepPrepare, progress: Progress, ol
     directories, recovery_target, purpose = Directories(site.data), request["target"], request["purpose"]
     plan, has_data = directories.plan(), directories.has_data()
     has_same_target = plan is not None and (plan["target"], plan["timeline"]) == (recovery_target, request["timeline"])
+    has_same_target &= target.limit_of(plan.get("resolution") if plan else None) == target.limit_of(request.get("resolution"))
     was_taken = plan is not None and plan["purpose"] == "in_place" and not has_data
     if plan and not plan["is_released"] and plan["purpose"] != "scheduled" and not (has_same_target and plan["purpose"] == purpose):
         raise Refusal("busy")
@@ -104,7 +106,7 @@ def plan_restore(site: Site, request: RestoreStepPrepare, progress: Progress, ol
                 planning.ensure_no_tables(site)
             if plan["is_released"]:
                 advance_target(site, plan)
-            plan["purpose"], plan["is_released"] = purpose, False
+            plan["purpose"], plan["is_released"], plan["resolution"] = purpose, False, request.get("resolution")
             directories.save(plan)
             return plan
     ensure_replaceable(site.data)
@@ -229,6 +231,7 @@ def find_target(site: Site, plan: Plan, backup: ChosenBackup, pg_path: str, acce
         known = restore_command.quote(" ".join(sorted(os.listdir(f"{site.data}/pg_tblspc"))))
         guard = f'test "$(LC_ALL=C ls {links} | xargs)" = {known} || exit 1'
         return {"restore_command": f"{guard}; {fetch}", "recovery_target_timeline": timeline}
+    archive.limit = target.limit_of(plan.get("resolution"))
     found = archive.locate(plan["target"], accepts_loss, lambda done: progress.report("search", done))
     lsn, plan["last_transaction"], plan["planned_loss"] = found
     return {

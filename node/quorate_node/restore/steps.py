@@ -59,6 +59,7 @@ def status(site: Site, is_held: bool) -> RestoreState:
         copy = {
             "target": plan["target"],
             "timeline": plan["timeline"],
+            "resolution": plan.get("resolution"),
             "purpose": plan["purpose"],
             "stage": plan["stage"],
             "is_released": plan["is_released"],

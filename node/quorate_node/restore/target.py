@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from typing import Callable, Literal
 
     from ..pgbackrest.site import Site
+    from ..protocol import Resolution
 
 TRANSACTION_END = re.compile(r"Transaction [^;]*? lsn: ([0-9A-F/]+), prev [0-9A-F/]+, desc: (?:COMMIT|ABORT|PREPARE)")
 TIMESTAMP = re.compile(r"(?::|COMMIT|ABORT) ([0-9]{4}-[0-9-]{5} [0-9:]{8}\.[0-9]{6}) UTC")
@@ -62,13 +63,24 @@ def transactions(records: str) -> dict[int, str]:
     return found
 
 
-def last_transaction(records: str, target: str, backup_end: int | None) -> Scanned:
+def is_after(lsn: int, ended: str, target: str, limit: int | None) -> bool:
+    """Returns whether a transaction is past the target. `limit` is the first record to leave out, and replaces the time."""
+    # Every time sorts before `latest`.
+    return lsn >= limit if limit else ended > target.removesuffix("+00")
+
+
+def limit_of(resolution: Resolution | None) -> int | None:
+    return wal.parse_lsn(resolution["limit"]) if resolution and resolution["limit"] else None
+
+
+def last_transaction(records: str, target: str, backup_end: int | None, limit: int | None = None) -> Scanned:
     """Evaluates the output of pg_waldump."""
     last = backup_end
+    if limit and backup_end and limit <= backup_end:
+        return Scanned("unfinished")
     for lsn, ended in transactions(records).items():
         in_backup = backup_end is not None and lsn < backup_end
-        # Every time sorts before `latest`.
-        if ended > target.removesuffix("+00"):
+        if is_after(lsn, ended, target, limit):
             return Scanned("unfinished" if in_backup else "after", last)
         if not in_backup:
             last = lsn
@@ -84,6 +96,8 @@ class Search:
         self.times: dict[int | None, str] = {}
         # The errors of the segments that could not be fetched, by their numbers.
         self.unfetched: dict[int, str] = {}
+        # See `is_after`.
+        self.limit: int | None = None
 
     def local_name(self, number: int) -> str:
         """pg_waldump reads only one timeline, so a segment is stored under the name that it would have on timeline 1."""
@@ -121,7 +135,7 @@ class Search:
                 break
         end = BACKUP_END.search(self.dump(number, number, "-r", "XLOG").stdout) if is_backup_end else None
         dump = self.dump(number, last, "-r", "Transaction")
-        scanned = last_transaction(dump.stdout, target, wal.parse_lsn(end[1]) if end else None)
+        scanned = last_transaction(dump.stdout, target, wal.parse_lsn(end[1]) if end else None, self.limit)
         if ended := transactions(dump.stdout).get(scanned.lsn or 0):
             self.times[scanned.lsn] = f"{ended}+00"
         # Unreadable WAL is harmless only after the target.
@@ -135,6 +149,8 @@ class Search:
         `end` is the number of the last segment to search. The caller must check that this one is intact.
         """
         first = wal.segment_number(backup_last_segment, self.segment_bytes)
+        if self.limit and self.limit // self.segment_bytes < first:
+            raise BackupTooLate
         results: dict[int, Scanned] = {}
         position, step, lsn = first - 1, 1, None
         while True:

@@ -1,5 +1,6 @@
 //! `quorate extract`.
 
+mod find;
 mod missing;
 mod recorded;
 
@@ -16,10 +17,10 @@ use quorate::observe::{Events, ObserveError};
 use quorate::workflow::extract::{
     self, Destination, Extracted, ExtractedTable, Extraction, NamedSource, OutputFile, WORKING_PREFIX,
 };
-use quorate::workflow::restore::{INCOMPLETE_RECOVERY, Target};
+use quorate::workflow::restore::{INCOMPLETE_RECOVERY, Target, Wish};
 use serde_json::json;
 
-use super::restore::{DEFAULT_TIMEOUT, timeline, timeout};
+use super::restore::{DEFAULT_TIMEOUT, point, timeline, timeout};
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
 use crate::cli::options::InvalidValue;
@@ -33,10 +34,19 @@ const NAME_BYTES: usize = 63;
 /// Options of `extract`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = details())]
-#[command(group = clap::ArgGroup::new("work").multiple(true).args(["time", "latest", "from", "timeline", "node", "directory", "database", "table", "dependents", "output", "into", "show", "ignore"]))]
-#[command(group = clap::ArgGroup::new("source").multiple(true).required(true).args(["time", "latest", "from", "release", "cancel"]))]
+#[command(group = clap::ArgGroup::new("work").multiple(true).args(["time", "before", "find", "since", "latest", "from", "timeline", "node", "directory", "database", "table", "dependents", "output", "into", "show", "ignore"]))]
+#[command(group = clap::ArgGroup::new("source").multiple(true).required(true).args(["time", "before", "find", "latest", "from", "release", "cancel"]))]
 pub(crate) struct Extract {
-    /// Take the data as it was at this time, given with its UTC offset: '2026-12-01 14:03:00+09:00'
+    /// List the transactions that dropped, truncated or most changed the --table; without one, list all drops and truncations
+    #[arg(long, requires = "since", conflicts_with_all = ["time", "before", "latest", "from", "dependents", "output", "into", "show"])]
+    find: bool,
+    /// Begin the search of --find at this time, such as '2 hours ago'
+    #[arg(long, value_name = "TIME", requires = "find")]
+    since: Option<String>,
+    /// Take the data as it was just before this transaction, which --find has listed
+    #[arg(long, value_name = "ID", value_parser = point::transaction_id, conflicts_with_all = ["time", "latest"])]
+    before: Option<u64>,
+    /// Take the data as it was at this time, given with its UTC offset: '2026-12-01 14:03:00+09:00', or '10 minutes ago'
     #[arg(long, value_name = "TIME")]
     time: Option<String>,
     /// Take the data at the end of the WAL
@@ -97,10 +107,8 @@ fn details() -> String {
             ),
         ],
         &[
-            (
-                "quorate extract --time '2026-12-01 14:03:00+09:00' --database shop --table orders --output orders.dump",
-                Phrase::EMPTY,
-            ),
+            ("quorate extract --find --database shop --table orders --since '2 hours ago'", Phrase::EMPTY),
+            ("quorate extract --before 48213 --database shop --table orders --output orders.dump", Phrase::EMPTY),
             (
                 "quorate extract --time '2026-12-01 14:03:00+09:00' --database shop --into shop_recovered --from db03",
                 Phrase::EMPTY,
@@ -147,7 +155,7 @@ impl Extract {
     fn extraction(&self, context: &Context) -> Result<Extraction, Failure> {
         let file = self.output.clone().map(Destination::File);
         let destination = file.or_else(|| self.into.clone().map(Destination::Database));
-        if destination.is_none() && self.show.is_none() && self.table.is_empty() {
+        if !self.find && destination.is_none() && self.show.is_none() && self.table.is_empty() {
             return Err(Failure::usage(
                 msg!("the extraction has no destination"),
                 msg!("Add `--output FILE`, `--into NAME` or `--show SQL`."),
@@ -157,12 +165,8 @@ impl Extract {
             from: self.from.as_deref().map(|text| source(context, text)).transpose()?,
             node: self.node.as_deref().map(|name| context.database_node(name)).transpose()?,
             work_directory: self.directory.clone(),
-            target: self
-                .time
-                .as_deref()
-                .map(Target::time)
-                .transpose()?
-                .or_else(|| self.latest.then_some(Target::Latest)),
+            target: None,
+            resolution: None,
             timeline: self.timeline,
             accepts_loss: !self.ignore.is_empty(),
             database: self.database.clone().unwrap_or_default(),
@@ -171,6 +175,22 @@ impl Extract {
             query: self.show.clone().map(|query| (query, self.show_timeout)),
             destination,
         })
+    }
+
+    /// Gives the extraction its target. That can take long, so it follows the other checks.
+    fn resolve(&self, context: &Context, cluster: &Cluster, extraction: &mut Extraction) -> Result<(), Failure> {
+        let wish = match (&self.time, &self.since, self.before) {
+            (Some(time), ..) => Wish::time("--time", time, self.timeline)?,
+            (_, Some(time), _) => Wish::time("--since", time, self.timeline)?,
+            (.., Some(xid)) => Wish::before(xid, self.timeline),
+            _ if self.latest => Wish::exact(Target::Latest, self.timeline),
+            _ => return Ok(()),
+        };
+        let point =
+            point::resolve(context, cluster, VERB, &wish, async |fleet| Ok(extract::unfinished_targets(fleet).await?))?;
+        (extraction.target, extraction.timeline) = (Some(Target::stored(&point.target)), point.timeline);
+        extraction.resolution = point.resolution;
+        Ok(())
     }
 }
 
@@ -230,7 +250,7 @@ fn still_kept(extraction: &Extraction, place: &str) -> Vec<Message> {
 
 /// Runs `extract`.
 pub(crate) fn run(context: &Context, verb: &Extract) -> Result<ExitCode, Failure> {
-    let needs_backups = verb.from.is_none() && verb.release.is_none() && !verb.cancel;
+    let needs_backups = (verb.from.is_none() || verb.before.is_some()) && verb.release.is_none() && !verb.cancel;
     let cluster = &if needs_backups { super::backup::with_backups(context)? } else { context.cluster_to_ask()? };
     let changed = if let Some(name) = &verb.release {
         release(context, cluster, &context.database_node(name)?)?
@@ -243,13 +263,24 @@ pub(crate) fn run(context: &Context, verb: &Extract) -> Result<ExitCode, Failure
         });
         existed
     } else {
-        take(context, cluster, &verb.extraction(context)?)?;
+        let mut extraction = verb.extraction(context)?;
+        verb.resolve(context, cluster, &mut extraction)?;
+        if verb.find { search(context, cluster, &extraction) } else { take(context, cluster, &extraction) }?;
         verb.into.is_some()
     };
     if context.json {
         context.json_lines(VERB)?.record("result", &json!({"exit": 0, "changed": changed, "findings": []}))?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn search(context: &Context, cluster: &Cluster, extraction: &Extraction) -> Result<(), Failure> {
+    let result =
+        on_hosts(context, cluster, async |fleet, events| extract::find(cluster, fleet, events, extraction).await);
+    let found = result.map_err(|failure| {
+        if failure.code >= exit::SIGNALS { Failure { hints: vec![continues()], ..failure } } else { failure }
+    })?;
+    find::show(context, VERB, extraction, found)
 }
 
 fn release(context: &Context, cluster: &Cluster, node: &NodeName) -> Result<bool, Failure> {

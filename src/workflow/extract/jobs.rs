@@ -15,7 +15,7 @@ use crate::observe::Events;
 use crate::protocol::{DumpRequest, Dumped, ExtractStep, JobState, JobStatus, TaskResult};
 use crate::workflow::task;
 
-const DUMP: &str = "extract";
+pub(super) const DUMP: &str = "extract";
 pub(super) const LOAD: &str = "extract-load";
 
 /// The host stops a job that reports nothing for this long. Counting a large table or building its index shows no progress.

@@ -2,7 +2,7 @@
 
 use futures_util::future::join_all;
 
-use super::{Extracted, Nodes, WORKING_PREFIX, jobs, refusal, transfer};
+use super::{Extracted, Nodes, jobs, refusal, transfer, working_name};
 use crate::apply::ApplyError;
 use crate::cluster::{Node, NodeName};
 use crate::host::Host;
@@ -33,7 +33,7 @@ pub(super) async fn create(
         prepare(nodes, host, extracted, needs).await?;
     }
     let step = nodes.request(ExtractStep::Load {
-        working_name: format!("{WORKING_PREFIX}{dump_key}"),
+        working_name: working_name(dump_key),
         name: name.to_owned(),
         files: extracted.dumped.files.clone(),
         bytes: needs.tablespaces.values().sum(),

@@ -2,6 +2,7 @@
 //!
 //! It changes no existing object, so it takes no cluster lock. Its two jobs are its state.
 
+mod find;
 mod history;
 mod hold;
 mod jobs;
@@ -12,13 +13,14 @@ mod transfer;
 use std::path::PathBuf;
 use std::time::Duration;
 
+pub use find::{find, unfinished_targets};
 pub use hold::release;
 pub use jobs::cancel;
 use serde_json::json;
 pub use source::NamedSource;
 pub use transfer::OutputFile;
 
-use super::restore::{INCOMPLETE_RECOVERY, Target};
+use super::restore::{INCOMPLETE_RECOVERY, Point, Resolution, Target};
 use super::task::{self, Task};
 use crate::apply::{ApplyError, FailureKind};
 use crate::cluster::{Cluster, Endpoint, NodeName, NodeRole, exit, sha256};
@@ -36,6 +38,13 @@ const REFUSAL: &str = "change.extract";
 /// The beginning of a new database's name until it is complete. `load.py` drops such databases.
 pub const WORKING_PREFIX: &str = "quorate_extract_";
 
+/// A key begins with this many digits of a checksum.
+const DIGITS: usize = 12;
+
+fn working_name(key: &str) -> String {
+    format!("{WORKING_PREFIX}{key:.DIGITS$}")
+}
+
 /// What the operator wants back.
 #[derive(Debug, Clone)]
 pub struct Extraction {
@@ -49,6 +58,8 @@ pub struct Extraction {
     pub target: Option<Target>,
     /// The timeline of a backup's WAL.
     pub timeline: Option<u32>,
+    /// The options from which the target was computed.
+    pub resolution: Option<Resolution>,
     /// Whether recovery may end before its target.
     pub accepts_loss: bool,
     /// The database.
@@ -112,8 +123,15 @@ impl Extraction {
         parts.extend(self.work_directory.as_ref().map(|directory| json!({"directory": directory})));
         parts.extend(self.dependents.then(|| json!("dependents")));
         let mut key = sha256(json!(parts).to_string().as_bytes());
-        key.truncate(12);
-        key
+        key.truncate(DIGITS);
+        let point = |target: &str| Point {
+            target: target.to_owned(),
+            timeline: self.timeline,
+            resolution: self.resolution.clone(),
+        };
+        target
+            .filter(|_| self.resolution.is_some())
+            .map_or_else(|| key.clone(), |target| format!("{key} {}", json!(point(target))))
     }
 
     fn subject(&self) -> String {
@@ -266,6 +284,7 @@ fn dump_request(nodes: Nodes<'_>, extraction: &Extraction, source: &source::Sour
         work_directory: extraction.work_directory.clone(),
         target: extraction.target.as_ref().map(|target| target.as_str().to_owned()),
         timeline: extraction.timeline,
+        resolution: extraction.resolution.clone(),
         accepts_loss: extraction.accepts_loss,
         database: extraction.database.clone(),
         tables: extraction.tables.clone(),
@@ -274,7 +293,7 @@ fn dump_request(nodes: Nodes<'_>, extraction: &Extraction, source: &source::Sour
         query: extraction.query.as_ref().map(|(query, _)| query.clone()),
         timeout_ms: extraction.query.as_ref().map_or(0, |(_, timeout)| millis(*timeout)),
         writes_dump: extraction.destination.is_some(),
-        working_name: extraction.new_database().map(|_| format!("{WORKING_PREFIX}{key}")),
+        working_name: extraction.new_database().map(|_| working_name(key)),
         locations: Vec::new(),
         subject: extraction.subject(),
         leader: nodes.leader_address(),

@@ -13,7 +13,7 @@ use crate::host::Fleet;
 use crate::message::{Phrase, msg, phrase};
 use crate::observe::Events;
 use crate::plan::Operation;
-use crate::protocol::{CopyState, RestorePurpose, RestoreStage, RestoreStep};
+use crate::protocol::{CopyState, JobStatus, Resolution, RestorePurpose, RestoreStage, RestoreStep};
 use crate::workflow::{Session, Stage, StageKind};
 
 /// The restore that the operator has requested.
@@ -23,6 +23,8 @@ pub struct RestoreRequest {
     pub target: Target,
     /// The timeline to follow, if it is not the one that the cluster was on at the target.
     pub timeline: Option<u32>,
+    /// The options from which the target was computed.
+    pub resolution: Option<Resolution>,
     /// The use of the copy.
     pub purpose: RestorePurpose,
     /// The node of a rehearsal, if it is not the leader.
@@ -31,9 +33,13 @@ pub struct RestoreRequest {
     pub accepts_loss: bool,
 }
 
-/// The purpose, the target and the timeline of a restore. As a JSON array, it tells another run which restore a job performs.
+/// The purpose, the target, the timeline and the resolution of a restore. As a JSON array, it tells another run which restore a job performs.
 #[derive(Serialize, Deserialize)]
-struct JobKey(RestorePurpose, String, #[serde(default, skip_serializing_if = "Option::is_none")] Option<u32>);
+struct JobKey(RestorePurpose, String, #[serde(default)] Option<u32>, #[serde(default)] Option<Resolution>);
+
+fn is_same_limit(one: Option<&Resolution>, other: Option<&Resolution>) -> bool {
+    one.and_then(|one| one.limit.as_ref()) == other.and_then(|other| other.limit.as_ref())
+}
 
 impl RestoreRequest {
     pub(super) fn task(&self) -> Task {
@@ -45,11 +51,25 @@ impl RestoreRequest {
     }
 
     pub(super) fn job_key(&self) -> String {
-        serde_json::json!(JobKey(self.purpose, self.target.as_str().to_owned(), self.timeline)).to_string()
+        let key = JobKey(self.purpose, self.target.as_str().to_owned(), self.timeline, self.resolution.clone());
+        let mut key = serde_json::json!(key);
+        // The key must equal that of a job which an earlier release has started.
+        while key.as_array_mut().and_then(|parts| parts.pop_if(|last| last.is_null())).is_some() {}
+        key.to_string()
+    }
+
+    pub(super) fn is_work_of(&self, job: &JobStatus) -> bool {
+        serde_json::from_str(&job.key).is_ok_and(|JobKey(purpose, target, timeline, resolution)| {
+            (purpose, target.as_str(), timeline) == (self.purpose, self.target.as_str(), self.timeline)
+                && is_same_limit(resolution.as_ref(), self.resolution.as_ref())
+        })
     }
 
     pub(super) fn matches(&self, copy: &CopyState) -> bool {
-        copy.target == self.target.as_str() && copy.timeline == self.timeline && copy.purpose == self.purpose
+        copy.target == self.target.as_str()
+            && copy.timeline == self.timeline
+            && copy.purpose == self.purpose
+            && is_same_limit(copy.resolution.as_ref(), self.resolution.as_ref())
     }
 }
 
@@ -124,11 +144,12 @@ async fn locate(fleet: &Fleet, request: &RestoreRequest) -> Result<Start, Backup
 
 /// Returns the restore that a node is working on, or whose work it keeps for the run that was interrupted.
 pub(super) fn claim(name: &NodeName, node: &Node) -> Option<OtherRestore> {
-    let other = |JobKey(purpose, target, timeline), is_finished| OtherRestore {
+    let other = |JobKey(purpose, target, timeline, resolution), is_finished| OtherRestore {
         node: name.clone(),
         purpose,
         target,
         timeline,
+        resolution,
         is_finished,
     };
     if let Some(job) = node.running_job() {
@@ -141,8 +162,12 @@ pub(super) fn claim(name: &NodeName, node: &Node) -> Option<OtherRestore> {
         RestorePurpose::InPlace => node.state.is_held || !node.state.has_data,
         RestorePurpose::Replace | RestorePurpose::Rehearsal => !copy.is_released,
     };
-    is_claimed
-        .then(|| other(JobKey(copy.purpose, copy.target.clone(), copy.timeline), copy.stage == RestoreStage::Recovered))
+    is_claimed.then(|| {
+        other(
+            JobKey(copy.purpose, copy.target.clone(), copy.timeline, copy.resolution.clone()),
+            copy.stage == RestoreStage::Recovered,
+        )
+    })
 }
 
 fn choose(nodes: &Nodes, request: &RestoreRequest) -> Result<Start, BackupError> {
@@ -153,7 +178,8 @@ fn choose(nodes: &Nodes, request: &RestoreRequest) -> Result<Start, BackupError>
         let node = nodes.get(&other.node);
         let is_same = other.purpose == request.purpose
             && other.target == request.target.as_str()
-            && other.timeline == request.timeline;
+            && other.timeline == request.timeline
+            && is_same_limit(other.resolution.as_ref(), request.resolution.as_ref());
         // The leader's data is already overwritten, so after a failure the operator may try another target.
         let is_retry = request.purpose == RestorePurpose::InPlace
             && node.is_some_and(|node| {
@@ -211,7 +237,14 @@ mod tests {
         let nodes = [("db01", first), ("db02", second)].map(|(node, state)| (name(node), Node { state, job: None }));
         let start = choose(
             &nodes.into(),
-            &RestoreRequest { target: Target::Latest, timeline: None, purpose, node: None, accepts_loss: false },
+            &RestoreRequest {
+                target: Target::Latest,
+                timeline: None,
+                resolution: None,
+                purpose,
+                node: None,
+                accepts_loss: false,
+            },
         );
         start.map(|start| start.node.to_string()).map_err(|error| error.to_string())
     }
@@ -222,6 +255,7 @@ mod tests {
             expected_loss: None,
             target: target.to_owned(),
             timeline: None,
+            resolution: None,
             purpose,
             stage: RestoreStage::Planned,
             is_released,

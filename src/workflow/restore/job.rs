@@ -10,7 +10,7 @@ use crate::backup::{BackupError, ScriptFailure, nodes};
 use crate::host::{Host, task_command};
 use crate::message::{Phrase, ToMessage};
 use crate::observe::Events;
-use crate::protocol::{JobProgress, RestoreStep, TaskRequest, TaskResult};
+use crate::protocol::{JobProgress, JobState, RestoreStep, TaskRequest, TaskResult};
 use crate::workflow::meter::Meter;
 
 /// The host stops a restore that reports nothing for this long. Before recovery, PostgreSQL flushes all restored files without a report.
@@ -33,9 +33,13 @@ pub(super) async fn run(
         timeline: request.timeline,
         purpose: request.purpose,
         accepts_loss: request.accepts_loss,
+        resolution: request.resolution.clone(),
     };
     let command = task_command(&host.name, title.to_message(), &TaskRequest::Restore(step)).timeout(STALL_LIMIT);
-    let job = Job { name: JOB.to_owned(), key: request.job_key(), command, keeps_processes: true };
+    // A running job with this target may have been started with other words for it.
+    let running = job::status(host, JOB).await?.filter(|job| job.state == JobState::Running && request.is_work_of(job));
+    let key = running.map_or_else(|| request.job_key(), |job| job.key);
+    let job = Job { name: JOB.to_owned(), key, command, keeps_processes: true };
     let mut meter = Meter::new(host);
     let report = |progress: &JobProgress, _| meter.report(events, progress);
     let failure = |log: &str| ScriptFailure::new(request.task(), &host.name, title, log);

@@ -9,6 +9,7 @@ mod in_place;
 mod inspection;
 mod job;
 mod passwords;
+mod point;
 mod replace;
 mod slots;
 mod steps;
@@ -22,6 +23,7 @@ pub use copy::{KeptCopy, RestoredCopy};
 use in_place::{PlanInPlace, RestoreOverData, StopAndHold, TakeData};
 use inspection::InspectCopy;
 pub use inspection::{Checks, Inspection, PreparedTransaction};
+pub use point::{Point, Reading, Wish, unfinished_restores};
 use replace::{
     ArchiveRemainingWal, EmptyReplicas, PromoteCopy, StartBackup, StartLeader, StartReplicas, StopCluster, SwapData,
     VerifyCopy,
@@ -40,7 +42,7 @@ use crate::message::{Message, ToMessage, msg};
 use crate::plan::Operation;
 use crate::plan::admission::Command;
 use crate::protocol::Verified;
-pub use crate::protocol::{QueryOutput, RestorePurpose};
+pub use crate::protocol::{Located, QueryOutput, Resolution, RestorePurpose};
 
 /// The value of `--ignore` that accepts a recovery which ends before its target.
 pub const INCOMPLETE_RECOVERY: &str = "recovery.incomplete";

@@ -6,7 +6,7 @@ use jiff::fmt::strtime;
 use crate::backup::BackupError;
 
 /// The accepted formats of a time. PostgreSQL writes the UTC offset as `+09` or `+05:30`, and `date` writes `+0900`.
-const FORMATS: [&str; 2] = ["%F %T%.f %:::z", "%F %T%.f %z"];
+const FORMATS: [&str; 4] = ["%F %T%.f %:::z", "%F %T%.f %z", "%F %R %:::z", "%F %R %z"];
 
 /// No time zone is 15 hours or more away from UTC.
 const OFFSET_LIMIT: i32 = 15 * 3600;
@@ -38,6 +38,21 @@ impl Target {
         }
     }
 
+    /// Parses a time such as `10 minutes ago`. Returns `None` for any other text.
+    pub fn relative(text: &str, now: Timestamp) -> Option<Self> {
+        let duration = humantime::parse_duration(text.trim().to_lowercase().strip_suffix(" ago")?).ok()?;
+        let time = now.checked_sub(duration).ok().filter(|time| *time >= Timestamp::UNIX_EPOCH)?;
+        Some(Self::Time(time.strftime("%F %T.000000+00").to_string()))
+    }
+
+    /// Reads the result of [`Self::as_str`].
+    pub fn stored(text: &str) -> Self {
+        [Self::Latest, Self::Undo]
+            .into_iter()
+            .find(|word| word.as_str() == text)
+            .unwrap_or_else(|| Self::Time(text.to_owned()))
+    }
+
     /// Returns the target as the restore script takes it.
     pub fn as_str(&self) -> &str {
         match self {
@@ -64,6 +79,8 @@ mod tests {
             ("2026-12-01 14:03:00+0900", "2026-12-01 05:03:00.000000+00"),
             ("2026-12-01 10:33:00 +0530", "2026-12-01 05:03:00.000000+00"),
             ("2026-12-01 05:03:00.1234569Z", "2026-12-01 05:03:00.123456+00"),
+            ("2026-12-01 14:03+09:00", "2026-12-01 05:03:00.000000+00"),
+            ("2026-12-01 05:03Z", "2026-12-01 05:03:00.000000+00"),
             ("2026-12-01 05:03:00 UTC", "2026-12-01 05:03:00.000000+00"),
         ] {
             assert_eq!(Target::time(text).unwrap().as_str(), utc, "{text}");
@@ -82,6 +99,19 @@ mod tests {
             "2026-12-01 14:03:00+09é",
         ] {
             assert!(matches!(Target::time(text), Err(BackupError::InvalidTime(_))), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_relative_time_counts_from_now() {
+        let relative = |text| Target::relative(text, "2026-12-01T05:03:00.5Z".parse().unwrap());
+        for (text, utc) in
+            [("10 minutes ago", "12-01 04:53"), (" 1 Day ago", "11-30 05:03"), ("1h 30min ago", "12-01 03:33")]
+        {
+            assert_eq!(relative(text).unwrap().as_str(), format!("2026-{utc}:00.000000+00"));
+        }
+        for text in ["10 minutes", "10 ago", "-1 hour ago", " ago", "99999 years ago", "100 years ago"] {
+            assert_eq!(relative(text), None, "{text}");
         }
     }
 

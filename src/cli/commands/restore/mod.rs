@@ -1,5 +1,6 @@
 //! `quorate restore`.
 
+pub(super) mod point;
 mod results;
 mod run;
 mod slots;
@@ -11,7 +12,9 @@ use std::time::Duration;
 use quorate::backup;
 use quorate::cluster::shell_word;
 use quorate::message::{Phrase, msg, phrase};
-use quorate::workflow::restore::{Checks, INCOMPLETE_RECOVERY, RestorePurpose, RestoreRequest, Target};
+use quorate::workflow::restore::{
+    Checks, INCOMPLETE_RECOVERY, Point, RestorePurpose, RestoreRequest, Target, Wish, unfinished_restores,
+};
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
@@ -55,9 +58,12 @@ pub(crate) struct Restore {
 #[allow(clippy::struct_excessive_bools, reason = "clap needs one field for each option")]
 #[group(required = true, multiple = false)]
 struct What {
-    /// Restore to this time, given with its UTC offset: '2026-12-01 14:03:00+09:00'
+    /// Restore to this time, given with its UTC offset: '2026-12-01 14:03:00+09:00', or '10 minutes ago'
     #[arg(long, value_name = "TIME")]
     time: Option<String>,
+    /// Restore to just before this transaction; `quorate extract --find` lists the IDs
+    #[arg(long, value_name = "ID", value_parser = point::transaction_id)]
+    before: Option<u64>,
     /// Restore to the end of the WAL archive, for example to recover a lost cluster on new hosts
     #[arg(long)]
     latest: bool,
@@ -161,12 +167,22 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
     let cluster = if only_deletes { context.cluster_to_ask()? } else { super::backup::with_backups(context)? };
     context.begin_json("restore")?;
     let command = WorkflowCommand { context, cluster: &cluster, input: None, words: "", yes: verb.yes };
-    let (target, mut words) = match &verb.what.time {
-        Some(time) => (Target::time(time)?, format!("restore --time '{time}'")),
-        None if verb.what.latest => (Target::Latest, "restore --latest".to_owned()),
-        None if verb.what.undo => (Target::Undo, "restore --undo".to_owned()),
-        None if verb.what.cancel => return run::cancel(&WorkflowCommand { words: "restore --cancel", ..command }),
-        None => return run::forget(&WorkflowCommand { words: "restore --forget", ..command }),
+    let wish = match (&verb.what.time, verb.what.before) {
+        (Some(time), _) => Wish::time("--time", time, verb.timeline)?,
+        (_, Some(xid)) => Wish::before(xid, verb.timeline),
+        _ if verb.what.latest => Wish::exact(Target::Latest, verb.timeline),
+        _ if verb.what.undo => Wish::exact(Target::Undo, verb.timeline),
+        _ if verb.what.cancel => return run::cancel(&WorkflowCommand { words: "restore --cancel", ..command }),
+        _ => return run::forget(&WorkflowCommand { words: "restore --forget", ..command }),
+    };
+    let node = verb.node.as_deref().map(|name| context.database_node(name)).transpose()?;
+    let Point { target, timeline, resolution } =
+        point::resolve(context, &cluster, "restore", &wish, unfinished_restores)?;
+    // A relative time means another one when a hint is followed.
+    let mut words = match (&verb.what.time, verb.what.before) {
+        (Some(time), _) => format!("restore --time '{}'", if resolution.is_some() { &target } else { time }),
+        (_, Some(xid)) => format!("restore --before {xid}"),
+        _ => format!("restore --{target}"),
     };
     if let Some(timeline) = verb.timeline {
         let _ = write!(words, " --timeline {timeline}");
@@ -184,8 +200,7 @@ pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure
     if accepts_loss {
         let _ = write!(words, " --ignore {INCOMPLETE_RECOVERY}");
     }
-    let node = verb.node.as_deref().map(|name| context.database_node(name)).transpose()?;
-    let request = RestoreRequest { target, timeline: verb.timeline, purpose, node, accepts_loss };
+    let request = RestoreRequest { target: Target::stored(&target), timeline, resolution, purpose, node, accepts_loss };
     run::restore(&WorkflowCommand { words: &words, ..command }, request, &verb.checks.checks())
 }
 

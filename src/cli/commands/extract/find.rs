@@ -1,0 +1,55 @@
+//! Prints the result of `quorate extract --find`.
+
+use std::fmt::Write as _;
+
+use quorate::backup::Mistakes;
+use quorate::cluster::shell_word;
+use quorate::message::{msg, plural};
+use quorate::report;
+use quorate::workflow::extract::Extraction;
+use serde_json::json;
+
+use crate::cli::context::Context;
+use crate::cli::failure::Failure;
+use crate::cli::output;
+
+pub(super) fn show(context: &Context, verb: &str, extraction: &Extraction, found: Mistakes) -> Result<(), Failure> {
+    let Mistakes { since, until, transactions, omitted, wal_bytes, used_copy, notes } = found;
+    for note in &notes {
+        context.warning(note);
+    }
+    if context.json {
+        let mut lines = context.json_lines(verb)?;
+        for transaction in &transactions {
+            lines.record("transaction", &json!(transaction))?;
+        }
+        let record = json!({"since": since, "until": until, "wal_bytes": wal_bytes, "omitted": omitted, "used_copy": used_copy, "notes": notes});
+        return Ok(lines.record("searched", &record)?);
+    }
+    context.remark(msg!(
+        "searched the transactions from {since} to {until}",
+        until = until.unwrap_or_else(|| since.clone())
+    ));
+    if transactions.is_empty() {
+        context.remark(msg!("no transaction matches"));
+        context.hint(msg!("Choose an earlier time for `--since`. Changed rows are counted only with `--table`, and not in unlogged tables."));
+        return Ok(());
+    }
+    output::print(&report::mistakes(&transactions, context.out));
+    if omitted > 0 {
+        context.warning(plural!(
+            omitted,
+            "{count} earlier drop or truncation is not listed; `--table` narrows the list",
+            "{count} earlier drops and truncations are not listed; `--table` narrows the list"
+        ));
+    }
+    let mut options = format!("--database {}", shell_word(&extraction.database));
+    for table in &extraction.tables {
+        let _ = write!(options, " --table {}", shell_word(table));
+    }
+    options.extend(extraction.timeline.map(|timeline| format!(" --timeline {timeline}")));
+    context.hint(msg!(
+        "To get the data from just before a transaction, run `quorate extract --before ID {options} --into NAME`."
+    ));
+    Ok(())
+}
