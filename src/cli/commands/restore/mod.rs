@@ -61,7 +61,7 @@ struct What {
     /// Restore to this time, given with its UTC offset: '2026-12-01 14:03:00+09:00', or '10 minutes ago'
     #[arg(long, value_name = "TIME")]
     time: Option<String>,
-    /// Restore to just before this transaction; `quorate extract --find` lists the IDs
+    /// Restore to just before this transaction; `extract --find` lists the IDs
     #[arg(long, value_name = "ID", value_parser = point::transaction_id)]
     before: Option<u64>,
     /// Restore to the end of the WAL archive, for example to recover a lost cluster on new hosts
