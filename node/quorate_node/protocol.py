@@ -1184,11 +1184,6 @@ class PostgresqlRequest(TypedDict):
     operation: PostgresqlOperation
 
 
-class Prepared(TypedDict):
-    obstacles: list[Notice]
-    locales: list[str]
-
-
 class PresentedCertificate(TypedDict):
     address: str
     name: str
@@ -1314,7 +1309,11 @@ class RehearsedQuery(TypedDict):
     output: str
 
 
-class Rehearsed(TypedDict):
+class _RehearsedOptional(TypedDict, total=False):
+    rebuilt: Rebuilt
+
+
+class Rehearsed(_RehearsedOptional):
     upgrade_ms: int
     pack_ms: int
     analyze_ms: int
@@ -1868,6 +1867,14 @@ class UpgradeStepLead(TypedDict):
     is_new: bool
 
 
+class UpgradeStepRebuildIndexes(TypedDict):
+    kind: Literal["rebuild_indexes"]
+
+
+class UpgradeStepAwaitIndexes(TypedDict):
+    kind: Literal["await_indexes"]
+
+
 class UpgradeStepDetachSubscriptions(TypedDict):
     kind: Literal["detach_subscriptions"]
 
@@ -1946,6 +1953,8 @@ UpgradeStep = Union[
     UpgradeStepSwap,
     UpgradeStepStartPatroni,
     UpgradeStepLead,
+    UpgradeStepRebuildIndexes,
+    UpgradeStepAwaitIndexes,
     UpgradeStepDetachSubscriptions,
     UpgradeStepAdoptBackups,
     UpgradeStepUpdateExtensions,

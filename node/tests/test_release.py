@@ -15,7 +15,7 @@ from quorate_node.postgresql import side_copy
 from quorate_node.postgresql.installation import Installation
 from quorate_node.postgresql.privileges import as_postgres
 from quorate_node.postgresql.sql import Server
-from quorate_node.release import catalog, rebuild, standing, steps
+from quorate_node.release import catalog, rebuild, rehearsal, standing, steps
 
 from .support import fast_directory, postgresql_programs
 
@@ -143,7 +143,7 @@ class RealServer(unittest.TestCase):
             UPDATE pg_collation SET collversion = '1' WHERE collname = 'de-x-icu';
         """)
         with mock.patch.object(side_copy, "HBA", "local all all trust\n"), mock.patch.object(side_copy, "spare_bytes", lambda _: 1 << 40):
-            rehearsed = as_postgres(lambda: rebuild.rehearse(self.server, self.data, {"name": USER, "password": ""}, [ICU]))
+            rehearsed = as_postgres(lambda: rehearsal.rehearse(self.server, self.data, {"name": USER, "password": ""}, [ICU]))
         self.assertEqual(sorted(os.listdir(self.root)), [f".s.PGSQL.{PORT}", f".s.PGSQL.{PORT}.lock", "data", "log"])
         for result in (rehearsed, rebuild.rebuild(self.server, [ICU], (), lambda *_: None)):
             self.assertEqual([failure["name"] for failure in result["failures"]], ["public.twice"])

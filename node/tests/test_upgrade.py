@@ -131,7 +131,7 @@ class Guards(unittest.TestCase):
                     os.utime(f"{root}/old/{name}", (0, 0))
                 outcome = self.assertRaises(Refusal) if is_refused else contextlib.nullcontext()
                 with mock.patch.object(instance, "pg_upgrade", pg_upgrade), outcome:
-                    instance.upgrade_unchanged({"old": {"major": 15}}, f"{root}/old", f"{root}/link")
+                    instance.upgrade_unchanged({"old": {"major": 15}}, f"{root}/old", f"{root}/link", {})
 
     def test_versions_compare_by_their_numbers(self):
         versions = ["2.9", "2.53", "2.53.1", "2.55.0dev", "10.0"]

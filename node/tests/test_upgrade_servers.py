@@ -12,7 +12,8 @@ from quorate_node.postgresql import side_copy
 from quorate_node.postgresql.installation import Installation
 from quorate_node.postgresql.privileges import as_postgres
 from quorate_node.postgresql.sql import Server
-from quorate_node.upgrade import checks, instance, readiness
+from quorate_node.release import catalog
+from quorate_node.upgrade import checks, collations, instance, readiness
 from quorate_node.upgrade.layout import Layout
 
 from .support import fast_directory, postgresql_programs
@@ -37,7 +38,7 @@ class OldCluster(unittest.TestCase):
         ):
             patch.start()
             self.addCleanup(patch.stop)
-        self.execute("initdb", "--no-sync", "--locale=C", "--username=first user", self.data)
+        self.execute("initdb", "--no-sync", "--locale=C", "--encoding=UTF8", "--username=first user", self.data)
         with open(f"{self.data}/postgresql.conf", "a") as file:
             file.write(f"port = {PORT}\nlisten_addresses = ''\nunix_socket_directories = '{self.root}'\nwal_level = logical\nfsync = off\n")
         self.addCleanup(self.stop)
@@ -62,28 +63,88 @@ class OldCluster(unittest.TestCase):
     def sql(self, script):
         return as_postgres(lambda: Server(self.site).execute(script))
 
-    def upgrade(self, query):
-        """Checks and upgrades the cluster, and runs a query on the new one."""
+    def upgrade(self, inspect):
+        """Checks and upgrades the cluster, and calls `inspect` with the new server."""
         layout, files = Layout(self.setup, None), [Path(self.data, name) for name in ("pg_hba.conf", "pg_ident.conf")]
         before = [path.read_text() for path in files]
         self.setup["install_user"] = as_postgres(lambda: instance.find_install_user(self.setup))
-        self.assertEqual(as_postgres(lambda: [str(one.values) for one in checks.prepare(self.setup, layout, runs_check=True)[0]]), [])
+
+        def prepare():
+            obstacles, objects = checks.prepare(self.setup, layout, runs_check=True)
+            return [str(one.values) for one in obstacles], objects, collations.at_risk(Server(self.site))
+
+        obstacles, self.affected, at_risk = as_postgres(prepare)
+        self.assertEqual(obstacles, [])
         self.assertEqual([path.read_text() for path in files], before)
         self.stop()
 
         def run():
-            instance.upgrade_unchanged(self.setup, layout.old, layout.staged)
+            instance.upgrade_unchanged(self.setup, layout.old, layout.staged, at_risk)
             with side_copy.running(self.setup["new"], layout.staged) as server:
-                return server.execute(query)
+                return inspect(server)
 
         return as_postgres(run)
+
+
+class ChangedCollations(OldCluster):
+    """Both sides have one library here, so the old cluster gets other versions."""
+
+    OUTDATE = "UPDATE pg_collation SET collversion = '1' WHERE collname = 'de-x-icu';"
+    STATE = """
+        SELECT string_agg(datname || '=' || datconnlimit, ',' ORDER BY datname), (SELECT count(*) FROM pg_db_role_setting)
+        FROM pg_database WHERE datname !~ '^template'
+    """
+    FILES = "SELECT json_object_agg(relname, relfilenode) FROM pg_class WHERE relnamespace = 2200 AND relkind = 'i'"
+
+    def create(self, database, options, script):
+        self.sql(f"CREATE DATABASE {database} TEMPLATE template0 ENCODING UTF8 {options}")
+        as_postgres(lambda: Server(self.site).execute(f"SET search_path = public; {script}", database))
+
+    def test_their_databases_are_closed_until_the_indexes_are_rebuilt(self):
+        table = 'CREATE TABLE t (plain text {}, n int UNIQUE); CREATE INDEX words ON t (plain);'
+        self.create("named", "CONNECTION LIMIT 7", table.format('COLLATE "de-x-icu"') + self.OUTDATE)
+        self.create("same", "", table.format('COLLATE "en-x-icu"'))
+        outdate = "UPDATE pg_database SET datcollversion = '1' WHERE datname = 'whole'"
+        self.create("whole", "LOCALE_PROVIDER icu ICU_LOCALE 'de'", table.format("") + outdate)
+
+        def inspect(server):
+            def files():
+                return {(db, *one) for db in ("named", "same", "whole") for one in server.select(self.FILES, db).items()}
+
+            closed, before = server.execute(self.STATE), files()
+            failures = collations.rebuild_and_open(server)["failures"]
+            rebuilt = sorted(f"{database}.{name}" for database, name, _ in files() - before)
+            return closed, failures, rebuilt, server.execute(self.STATE), catalog.dependents(server)["has_stale_order"]
+
+        closed, failures, rebuilt, opened, is_stale = self.upgrade(inspect)
+        self.assertEqual([(one["database"], one["name"]) for one in self.affected], [("named", "public.words"), ("whole", "public.words")])
+        self.assertEqual(closed, "named=0,postgres=-1,same=-1,whole=0|2")
+        self.assertEqual((failures, rebuilt, is_stale), ([], ["named.words", "whole.words"], False))
+        self.assertEqual(opened, "named=7,postgres=-1,same=-1,whole=-1|0")
+
+    def test_a_duplicate_keeps_the_database_closed_until_it_is_removed(self):
+        script = """
+            CREATE TABLE t (n int, word text COLLATE "de-x-icu"); INSERT INTO t VALUES (1, 'same'), (2, 'same');
+            CREATE INDEX twice ON t (word); UPDATE pg_index SET indisunique = true WHERE indexrelid = 'twice'::regclass;
+        """
+        self.create("named", "", script + self.OUTDATE)
+
+        def inspect(server):
+            def attempt():
+                return [one["name"] for one in collations.rebuild_and_open(server)["failures"]], collations.is_closed(server)
+
+            first = attempt()
+            server.execute("DELETE FROM public.t WHERE n = 2", "named")
+            return [*first, *attempt()]
+
+        self.assertEqual(self.upgrade(inspect), [["public.twice"], True, [], False])
 
 
 class Upgrade(OldCluster):
     def test_the_new_cluster_has_the_first_superuser_and_the_new_parameters(self):
         self.setup["new_parameters"] = {"cluster_name": "it's new"}
         query = "SELECT rolname, n, current_setting('cluster_name') FROM pg_authid, public.kept WHERE oid = 10"
-        self.assertEqual(self.upgrade(query), "first user|7|it's new")
+        self.assertEqual(self.upgrade(lambda server: server.execute(query)), "first user|7|it's new")
 
     def test_only_the_value_of_a_switch_or_a_choice_is_tested(self):
         values = [("jit", "off"), ("jit", "later"), ("xmloption", "other"), ("role", "unknown")]

@@ -93,6 +93,14 @@ impl Dependents {
 }
 
 impl Dependent {
+    /// Names the first objects, and counts the others.
+    pub fn labels<'a>(objects: impl Iterator<Item = &'a Self> + Clone) -> Message {
+        const NAMED: usize = 20;
+        let names = Message::list(objects.clone().take(NAMED).map(Self::label));
+        let more = objects.count().saturating_sub(NAMED);
+        if more > 0 { msg!("{names} (and {more} more)") } else { names }
+    }
+
     /// Names the object with its database.
     pub fn label(&self) -> Message {
         let (name, database) = (&self.name, &self.database);

@@ -173,8 +173,9 @@ pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Findi
     }));
     let state = &observation.cluster_state;
     if checks.mixed().is_empty() {
-        let mixed = || state.releases.are_mixed().then(|| plan::admission::mixed_releases(&state.releases));
-        findings.extend(plan::releases::restriction_warning(context.cluster, state).or_else(mixed));
+        let mixed = || state.releases.are_mixed().then(|| plan::admission::mixed_releases(state));
+        let restricted = plan::releases::restriction_warning(context.cluster, state);
+        findings.extend(restricted.map(|warning| warning.remedy(plan::releases::next_step(state))).or_else(mixed));
     }
     // Not for the gates of a run, nor for its end: an old version that was asked for is no reason to hold a change up.
     findings.extend(plan::bad_versions_running(context.cluster, &observation.hosts, &observation.cluster_state));

@@ -7,7 +7,7 @@ use super::{Plan, blocking_findings, lagging_replicas};
 use crate::cluster::{Cluster, Durability, MIRROR_PREFIX, Node, NodeName, PackageSource, member_slot};
 use crate::component::{StopOf, holders};
 use crate::component::{pgbouncer, postgresql};
-use crate::health::{ClusterState, Finding, Level};
+use crate::health::{ClusterState, Dependent, DependentKind, Finding, Level};
 use crate::message::{Message, msg};
 use crate::protocol::{UpgradeProgress, UpgradeRole, UpgradeState};
 
@@ -235,12 +235,20 @@ fn backup_refusal(cluster: &Cluster, health: &[Finding]) -> Option<Finding> {
     Some(Finding::down("upgrade.backup", "cluster", text).remedy(hint))
 }
 
-/// Returns the refusal for the ICU locales whose version changes on a node.
-pub fn collation_refusal(node: &NodeName, locales: &[String]) -> Option<Finding> {
-    (!locales.is_empty()).then(|| {
-        let text = msg!("the new version uses another ICU library, which may sort these locales differently: {locales}", locales = locales.join(", "));
-        Finding::down("upgrade.collation", node, text).remedy(msg!(
-            "Add `--ignore upgrade.collation`, and rebuild the indexes with these collations right after the upgrade. `quorate verify` then reports them."
-        ))
-    })
+/// Returns the refusal for the objects whose collation has another version on the new PostgreSQL.
+pub fn collation_refusal(node: &NodeName, objects: &[Dependent]) -> Finding {
+    let text = msg!(
+        "the new version may compare text differently, which affects {objects}",
+        objects = Dependent::labels(objects.iter())
+    );
+    Finding::down("upgrade.collation", node, text).remedy(msg!(
+        "Add `--ignore upgrade.collation`. quorate then rebuilds the indexes before clients return, which prolongs the pause. `quorate upgrade --major --rehearse` predicts it, and finds an index that cannot be rebuilt."
+    ))
+}
+
+/// Returns the warning for those of these objects that no `REINDEX` repairs.
+pub fn unrepaired_objects(objects: &[Dependent]) -> Option<Message> {
+    let objects = Dependent::labels(objects.iter().filter(|object| object.kind != DependentKind::Index));
+    (!objects.is_empty())
+        .then(|| msg!("quorate cannot repair these objects, so check their rows after the upgrade: {objects}"))
 }

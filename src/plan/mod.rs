@@ -76,7 +76,7 @@ pub use forecast::{Forecast, Forecasts, PackageUpgrade, PackageVersions, Transac
 pub use host::{HostView, Hosts, applied, left_out};
 pub use major_upgrade::{
     MajorUpgrade, UPGRADE_CHECKS, UPGRADE_OBSTACLE, UpgradeStates, collation_refusal, subscribe_again,
-    synchronous_standbys, unfit_for_upgrade,
+    synchronous_standbys, unfit_for_upgrade, unrepaired_objects,
 };
 pub use missing::{NodePlan, unclear};
 pub use operation::{

@@ -66,15 +66,21 @@ pub fn unmaintained_server(cluster: &Cluster, hosts: &Hosts) -> Option<Finding> 
         })
     };
     let servers = cluster.database_nodes().filter_map(|node| Some((&node.name, hosts.get(&node.name)?)));
-    let affected: Vec<_> = servers.filter(|(_, host)| host.facts.is_some() && is_unmaintained(host)).collect();
+    let (affected, others): (Vec<_>, Vec<_>) =
+        servers.filter(|(_, host)| host.facts.is_some()).partition(|(_, host)| is_unmaintained(host));
     let text = msg!(
         "PostgreSQL {major} gets no updates on {nodes}, because the operating system no longer offers it",
         major = affected.first()?.1.postgresql,
         nodes = parts::listed(affected.iter().map(|(name, _)| *name))
     );
-    let hint = msg!(
-        "Raise `postgresql.version` and run `quorate upgrade --major`, or set `postgresql.packages: pgdg` and add that repository to the hosts."
-    );
+    let is_mixed = !others.is_empty();
+    let hint = if is_mixed {
+        msg!("When all hosts have the new release, raise `postgresql.version` and run `quorate upgrade --major`.")
+    } else {
+        msg!(
+            "Raise `postgresql.version` and run `quorate upgrade --major`, or set `postgresql.packages: pgdg` and add that repository to the hosts."
+        )
+    };
     Some(Finding::degraded("version.unmaintained", "cluster", text).remedy(hint))
 }
 

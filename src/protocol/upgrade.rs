@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{LostSlot, Notice, Password};
+use super::{LostSlot, Password, Rebuilt};
 
 /// The part that a database node has in an upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,11 +83,12 @@ pub struct UpgradeSetup {
 pub enum UpgradeStep {
     /// Returns an [`UpgradeState`].
     Status,
-    /// Tests the new version, and stores the setup and the `files` that depend on the version. Returns a [`Prepared`].
+    /// Tests the new version, and stores the setup and the `files` that depend on the version. Returns the obstacles, and the
+    /// objects whose collation changes.
     Prepare { setup: Box<UpgradeSetup>, files: BTreeMap<String, Password>, runs_check: bool },
     /// On the leader, writes a commit, completes the WAL segment, and returns its end.
     WriteWal,
-    /// Waits until the leader has archived, or a standby has replayed, the WAL up to `position`. Returns a [`Notice`] for each obstacle.
+    /// Waits until the leader has archived, or a standby has replayed, the WAL up to `position`. Returns a notice for each obstacle.
     AwaitWal { position: String },
     /// Removes a preparation that no other step has followed.
     Discard,
@@ -109,6 +110,11 @@ pub enum UpgradeStep {
     StartPatroni,
     /// Starts PostgreSQL, and ends maintenance mode. Returns whether the leader has its synchronous standbys.
     Lead { is_new: bool },
+    /// On a primary, rebuilds the indexes whose collation has changed, and opens their databases. Returns the indexes that have failed,
+    /// and `None` on other nodes.
+    RebuildIndexes,
+    /// Waits until a standby has replayed that.
+    AwaitIndexes,
     /// On a primary, takes the slot from each subscription that has lost its tables, and returns their names. Like the next three
     /// steps, it returns `None` on other nodes.
     DetachSubscriptions,
@@ -200,15 +206,6 @@ pub struct UpgradeProgress {
     pub subscriptions: Vec<String>,
 }
 
-/// The result of the checks on a node.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub struct Prepared {
-    /// The reasons why the upgrade would fail.
-    pub obstacles: Vec<Notice>,
-    /// The ICU locales whose version changes.
-    pub locales: Vec<String>,
-}
-
 /// The result of a rehearsal.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct Rehearsed {
@@ -218,6 +215,9 @@ pub struct Rehearsed {
     pub pack_ms: u64,
     /// The time to collect rough planner statistics.
     pub analyze_ms: u64,
+    /// The rebuild of the indexes whose collation changes.
+    #[serde(default)]
+    pub rebuilt: Rebuilt,
     /// The result of the user's query.
     pub query: Option<RehearsedQuery>,
 }

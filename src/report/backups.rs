@@ -38,7 +38,7 @@ pub fn backups(sets: &[BackupSet], style: Style) -> String {
         );
         if let Some(version) = &set.former_version {
             let note = msg!(
-                "this backup is from PostgreSQL {version}, before the major version was changed; only pgBackRest can restore it, with `--set={label}`",
+                "this backup is from PostgreSQL {version}, before the major version was changed; `quorate extract` can read it, but only pgBackRest can restore all of it, with `--set={label}`",
                 label = set.label
             );
             let _ = writeln!(text, "  {}", style.translate(note));

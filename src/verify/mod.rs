@@ -78,9 +78,8 @@ fn services() -> impl Iterator<Item = ComponentName> {
 
 /// Judges all answers.
 pub fn evaluate(cluster: &Cluster, wanted: ExpectedState<'_>, probes: &Probes, scope: Scope) -> Vec<Finding> {
-    let (answers, ClusterState { leader, is_standby, releases, .. }) =
-        (answers(probes), cluster_state(cluster, probes));
-    let (cluster, leader) = (&*releases.applied_to(cluster), leader.as_ref());
+    let (answers, state, inventory) = (answers(probes), cluster_state(cluster, probes), cluster);
+    let (cluster, leader, is_standby) = (&*state.releases.applied_to(cluster), state.leader.as_ref(), state.is_standby);
     let standby_settings = is_standby.then(|| component::patroni::site::as_standby(cluster, wanted.dcs));
     let wanted = ExpectedState { dcs: standby_settings.as_ref().unwrap_or(wanted.dcs), ..wanted };
     let silenced = probes.iter().filter(|(_, probe)| probe.is_err()).map(|(name, _)| name).collect();
@@ -92,6 +91,10 @@ pub fn evaluate(cluster: &Cluster, wanted: ExpectedState<'_>, probes: &Probes, s
     }
     if scope >= Scope::Everything {
         findings.extend(component::checks::findings(&evidence));
+        if let Some(closed) = component::haproxy::restricted_reads(inventory, &evidence) {
+            findings.retain(|finding| finding.id != "sql.read");
+            findings.push(closed);
+        }
         findings.extend(units::findings(cluster, &answers, &silenced));
         servers::report_split_brain(&evidence, &mut findings);
         servers::report_failed_statements(&evidence, &mut findings);

@@ -97,7 +97,7 @@ impl World {
             (UpgradeStep::Prepare { setup, .. }, None | Some((_, UpgradeStage::Prepared))) => {
                 node.record = Some((setup.role, UpgradeStage::Prepared));
                 node.new_parameters = setup.new_parameters.keys().cloned().collect();
-                return Some(json!({"obstacles": [], "locales": []}));
+                return Some(json!({"obstacles": [], "objects": []}));
             }
             (_, None) => return Some(Value::Null),
             (_, Some(record)) => record,
@@ -128,10 +128,17 @@ impl World {
                 merge(&mut self.dcs, &json!({"pause": null}));
                 (self.upgrades.primary, result) = (Some(name.clone()), json!(true));
             }
-            UpgradeStep::AdoptBackups | UpgradeStep::UpdateExtensions | UpgradeStep::Analyze if is_primary => {
+            UpgradeStep::RebuildIndexes
+            | UpgradeStep::AdoptBackups
+            | UpgradeStep::UpdateExtensions
+            | UpgradeStep::Analyze
+                if is_primary =>
+            {
                 result = json!([]);
             }
             UpgradeStep::TestFallback
+            | UpgradeStep::RebuildIndexes
+            | UpgradeStep::AwaitIndexes
             | UpgradeStep::Link
             | UpgradeStep::AdoptBackups
             | UpgradeStep::UpdateExtensions

@@ -87,7 +87,7 @@ fn example(condition: Condition) -> Example {
         Condition::MixedReleases => {
             let debian =
                 |major| Os { family: OsFamily::Debian, id: "debian".to_owned(), version: Version::new(major, 0, 0) };
-            let systems = [(name("db01"), debian(12)), (name("db02"), debian(13))].into();
+            let systems = [(name("db01"), debian(12)), (name("db02"), debian(13)), (name("db03"), debian(12))].into();
             let releases = Releases { systems, ..Releases::default() };
             (cluster(3), ClusterState { releases, ..plain.clone() }, "os.mixed", "quorate os prepare")
         }

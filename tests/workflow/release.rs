@@ -109,6 +109,11 @@ impl Case {
         findings.iter().filter(|finding| finding.level != Level::Ok).map(|finding| finding.id).collect()
     }
 
+    fn next_step(&self) -> String {
+        let findings = self.bench.verify(&self.world).unwrap();
+        findings.iter().find(|finding| finding.id == "os.mixed").unwrap().remedy.english().to_owned()
+    }
+
     fn refusals(&self, operation: &Operation) -> Vec<Finding> {
         self.bench.operate(&self.world, operation).outcome.unwrap_err().findings().to_vec()
     }
@@ -144,6 +149,7 @@ fn with_the_default_locale_one_switchover_is_enough() {
     assert_eq!(case.warnings(), ["os.mixed"]);
     assert_eq!(case.cross(&case.world, Goal::Cross), Ok(()));
     case.upgrade("db02");
+    assert!(case.next_step().starts_with("Run `quorate switchover --to db02`"));
     case.bench.operate(&case.world, &Operation::Switchover(Some(name("db02")))).outcome.unwrap();
     case.upgrade("db01");
     assert_roles(&case.world, "db02", "", Indexes::Old);
@@ -159,13 +165,17 @@ fn an_index_on_lower_needs_a_crossover_which_never_leads_back() {
     for is_canceled in [false, true] {
         assert_eq!(case.prepare("db03", is_canceled), Ok(()));
     }
+    assert!(case.next_step().starts_with("Run `quorate os prepare db02`"));
     case.upgrade("db02");
     assert_roles(&case.world, "db01", "db02 db03", Indexes::Old);
+    assert_eq!(case.warnings(), ["route.empty", "os.mixed"]);
+    assert!(case.next_step().starts_with("Run `quorate os crossover`"));
     for _ in 0..2 {
         assert_eq!(case.cross(&case.world, Goal::Cross), Ok(()));
         case.assert_settled(&case.world, "after the crossover");
         assert_eq!((roles(&case.world).1.as_str(), roles(&case.world).2), ("db01", Indexes::New));
     }
+    assert!(case.next_step().starts_with("Run `quorate os prepare db01`"));
     case.world.with(|world| world.releases().not_restarted.insert(name("db01")));
     case.upgrade("db01");
     assert_eq!(roles(&case.world).1, "db01");

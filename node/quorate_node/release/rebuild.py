@@ -8,9 +8,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from ..postgresql import psql, side_copy
-from ..restore.directories import tablespaces
-from ..upgrade import rehearsal
+from ..postgresql import psql
 from . import catalog
 
 TYPE_CHECKING = False
@@ -19,7 +17,7 @@ if TYPE_CHECKING:
     from typing import Callable
 
     from ..postgresql.sql import Server
-    from ..protocol import IndexFailure, Login, Rebuilt
+    from ..protocol import IndexFailure, Rebuilt
     from .catalog import Dependent
 
 MOST_SESSIONS = 4
@@ -87,20 +85,3 @@ def rebuild(server: Server, changed: Collection[str], skipped: Collection[str], 
     for database in [] if failures else catalog.open_databases(server):
         server.execute(catalog.WITHOUT_EVENT_TRIGGERS.format(REFRESH_VERSIONS), database)
     return {"milliseconds": round(1000 * (time.monotonic() - started)), "failures": failures}
-
-
-def rehearse(live: Server, data: str, login: Login, changed: Collection[str]) -> Rebuilt:
-    """The postgres user runs this function."""
-    directory = f"{data}.crossover-rehearsal"
-    with open(f"{data}/PG_VERSION", encoding="utf-8") as file:
-        programs: side_copy.Programs = {"bin_dir": live.site.bin_dir, "major": int(file.read())}
-    rehearsal.discard_copy(data, directory)
-    os.mkdir(directory, 0o700)
-    try:
-        with side_copy.guarded(directory, tablespaces(data).values()):
-            rehearsal.copy(live.site, programs, data, login, f"{directory}/data")
-            with side_copy.recovered(programs, f"{directory}/data", "", {}, lambda _: None, "immediate") as server:
-                return rebuild(server, changed, (), lambda *_: None)
-    finally:
-        if not side_copy.is_running(f"{directory}/data"):
-            rehearsal.discard_copy(data, directory)

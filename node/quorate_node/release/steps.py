@@ -12,7 +12,7 @@ from ..patroni import configuration, edit
 from ..postgresql.installation import Installation
 from ..postgresql.privileges import as_postgres
 from ..postgresql.sql import Server
-from . import catalog, rebuild, standing
+from . import catalog, rebuild, rehearsal, standing
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -69,7 +69,7 @@ def on_server(step: ReleaseStep) -> object:
     if step["kind"] == "rehearse":
         login = configuration.login(configuration.recorded_python(), "postgresql", "authentication", "replication")
         changed = step["changed"]
-        return as_postgres(lambda: rebuild.rehearse(server, data, login, changed))
+        return as_postgres(lambda: rehearsal.rehearse(server, data, login, changed))
     if step["kind"] == "set_work":
         catalog.set_work(server, step["work"], step["is_enabled"])
     return None

@@ -13,7 +13,7 @@ from ..common.texts import Refusal
 from ..postgresql import side_copy
 from ..postgresql.psql import SqlError
 from ..postgresql.sql import Server
-from . import instance, service
+from . import collations, instance, service
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ..protocol import InstalledVersion
+    from ..release.catalog import Dependent
     from .layout import Layout
     from .records import Setup
 
@@ -29,7 +30,6 @@ DATABASES = "SELECT json_agg(datname) FROM pg_database WHERE datallowconn AND da
 
 LIBRARIES = "SELECT json_agg(DISTINCT probin) FROM pg_proc WHERE oid >= 16384 AND probin IS NOT NULL"
 
-# Both versions use the host's C library, so only the collations of ICU can change. The column of their locale has several names.
 CONTENTS = f"""
 SELECT json_build_object(
     'extensions', (SELECT json_agg(extname) FROM pg_extension),
@@ -40,13 +40,7 @@ SELECT json_build_object(
             current_database(), pronamespace::regnamespace, proname, pg_get_function_identity_arguments(oid))))
         FROM pg_proc, pg_options_to_table(proconfig) WHERE oid >= 16384 AND option_name <> 'search_path' AND option_name NOT LIKE '%.%'),
     'catalog_bytes', (SELECT sum(pg_total_relation_size(oid)) FROM pg_class
-        WHERE oid < 16384 AND relkind = 'r' AND relname <> 'pg_largeobject'),
-    'collations', (SELECT json_object_agg(locale, version) FROM (
-        SELECT coalesce(j ->> 'colllocale', j ->> 'colliculocale', j ->> 'collcollate'), pg_collation_actual_version(c.oid)
-        FROM pg_collation c, to_jsonb(c) j WHERE collprovider = 'i' AND c.oid IN (SELECT unnest(indcollation::oid[]) FROM pg_index)
-        UNION
-        SELECT coalesce(j ->> 'datlocale', j ->> 'daticulocale'), j ->> 'datcollversion'
-        FROM pg_database d, to_jsonb(d) j WHERE datname = current_database() AND j ->> 'datlocprovider' = 'i') used (locale, version)))
+        WHERE oid < 16384 AND relkind = 'r' AND relname <> 'pg_largeobject'))
 """
 
 FILE_SETTINGS = """
@@ -68,13 +62,6 @@ COLUMN_OPTION = """
 BEGIN;
 CREATE TEMPORARY TABLE probe (n int);
 ALTER TABLE probe ALTER n SET (:"name" = :'value');
-ROLLBACK;
-"""
-
-COLLATION_VERSION = """
-BEGIN;
-CREATE COLLATION public.probe (provider = icu, locale = :'locale');
-SELECT collversion FROM pg_collation WHERE collname = 'probe';
 ROLLBACK;
 """
 
@@ -194,8 +181,8 @@ def admitting(live: Server, role: str) -> Iterator[None]:
         rewrite(has_rule=False)
 
 
-def prepare(setup: Setup, layout: Layout, runs_check: bool) -> tuple[list[Refusal], list[str]]:
-    """Tests the new version on this node. Returns all obstacles, and the ICU locales whose version changes."""
+def prepare(setup: Setup, layout: Layout, runs_check: bool) -> tuple[list[Refusal], list[Dependent]]:
+    """Tests the new version on this node. Returns all obstacles, and the objects whose collation changes."""
     layout.discard()
     obstacles, changed, major = list(layout.obstacles()), [], setup["new"]["major"]
     live = Server(instance.installation(setup, setup["old"]))
@@ -212,8 +199,7 @@ def prepare(setup: Setup, layout: Layout, runs_check: bool) -> tuple[list[Refusa
         with side_copy.running(setup["new"], layout.staged) as empty:
             new = Server(empty.site, role=instance.install_user(setup))
             obstacles += missing_parts(major, live, new, contents)
-            used = {(locale, version) for found in contents for locale, version in (found["collations"] or {}).items()}
-            changed = sorted({locale for locale, version in used if collation_version(new, locale) != version})
+            changed = collations.affected(live, new)
         if runs_check:
             with admitting(live, instance.install_user(setup)):
                 instance.pg_upgrade(setup, layout.old, layout.staged, is_check=True)
@@ -225,10 +211,3 @@ def prepare(setup: Setup, layout: Layout, runs_check: bool) -> tuple[list[Refusa
     if setup["role"] != "leader":
         layout.discard()
     return obstacles, changed
-
-
-def collation_version(server: Server, locale: str) -> str | None:
-    try:
-        return server.execute(COLLATION_VERSION, locale=locale)
-    except SqlError:
-        return None

@@ -12,12 +12,12 @@ from ..postgresql.installation import Installation
 from ..postgresql.side_copy import PORT, last_lines, options, private_socket, run, running
 from ..postgresql.sql import Server, control_data
 from ..restore.directories import remove_file
-from . import standby, user_files
+from . import collations, standby, user_files
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ..protocol import InstalledVersion, UpgradeSetup
-    from .records import Setup
+    from .records import Collation, Setup
 
 # A mirror has no client, so pg_upgrade would find changes that it has not consumed.
 ADVANCE_MIRRORS = """
@@ -94,7 +94,7 @@ def pg_upgrade(setup: Setup, old: str, new: str, is_check: bool = False, **old_s
         run(setup["new"], "initdb", "--sync-only", new)
 
 
-def upgrade_unchanged(setup: Setup, old: str, new: str, **old_settings: str) -> None:
+def upgrade_unchanged(setup: Setup, old: str, new: str, at_risk: dict[str, list[Collation]], **old_settings: str) -> None:
     """Runs pg_upgrade, and fails if a linked file has changed meanwhile. The standbys would link their older copy of it."""
 
     def files() -> dict[str, os.stat_result]:
@@ -104,6 +104,10 @@ def upgrade_unchanged(setup: Setup, old: str, new: str, **old_settings: str) -> 
     if setup["old"]["major"] >= 17 and glob.glob(f"{glob.escape(old)}/pg_replslot/quorate_*"):
         advance_mirrors(setup["old"], old)
     pg_upgrade(setup, old, new, False, **old_settings)
+    if at_risk:
+        with running(setup["new"], new, "-b", max_slot_wal_keep_size="-1") as server:
+            collations.close_stale(server, at_risk)
+        remove_file(f"{new}/postmaster.opts")
     for path, status in files().items():
         if status.st_nlink > 1 and status.st_mtime_ns != before.get(path):
             raise Refusal("upgrade_written", path)

@@ -17,7 +17,7 @@ from ..postgresql.installation import Installation
 from ..postgresql.privileges import as_postgres
 from ..postgresql.sql import Server, control_data
 from ..sites.rejoin import edit_configuration
-from . import afterwards, checks, instance, layout, readiness, rehearsal, service, standby, state, user_files
+from . import afterwards, checks, collations, instance, layout, readiness, rehearsal, service, standby, state, user_files
 from .layout import Layout
 
 TYPE_CHECKING = False
@@ -101,6 +101,8 @@ class Node:
 
     def stop_leader(self) -> str:
         service.require_paused_leader(self.setup, self.name)
+        server = Server(instance.installation(self.setup, self.setup["old"]), seconds=60)
+        self.record["collations"] = as_postgres(lambda: collations.at_risk(server))
         # If its server stops first, Patroni can repeat a query for `retry_timeout` before it exits.
         state.systemctl("stop", "patroni.service")
         return self.stopped(as_postgres(lambda: service.stop_leader(self.setup)))
@@ -117,7 +119,7 @@ class Node:
     def run_pg_upgrade(self) -> None:
         if self.record["stage"] == "stopped":
             old, new = self.layout.old, self.layout.staged
-            as_postgres(lambda: instance.upgrade_unchanged(self.setup, old, new))
+            as_postgres(lambda: instance.upgrade_unchanged(self.setup, old, new, self.record.get("collations", {})))
             with open(state.ARCHIVE, "wb") as archive:
                 as_postgres(lambda: rehearsal.pack(self.setup, old, new, archive.fileno()))
                 os.fsync(archive.fileno())
@@ -189,12 +191,17 @@ class Node:
         state.remove_archive()
         state.save(self.record, "completed")
 
+    def await_indexes(self) -> None:
+        as_postgres(lambda: service.await_opening(self.setup))
+
     def on_primary(self, kind: str) -> object:
         """Performs a step only if this node is the leader, which may have changed since the start."""
         version = self.setup["old" if self.setup["role"] == "fallback" else "new"]
         server = Server(instance.installation(self.setup, version))
         if as_postgres(server.is_in_recovery) is not False:
             return None
+        if kind == "rebuild_indexes":
+            return as_postgres(lambda: collations.rebuild_and_open(server))["failures"]
         if kind == "update_extensions":
             return as_postgres(lambda: afterwards.update_extensions(server))
         if kind == "detach_subscriptions":
@@ -265,8 +272,8 @@ def prepare(name: str, step: UpgradeStepPrepare) -> dict[str, object]:
 
     def check() -> dict[str, object]:
         rehearsal.discard(setup)
-        obstacles, locales = checks.prepare(setup, Layout(setup, target), step["runs_check"])
-        return {"obstacles": [*map(notice, [*readiness.outdated_programs(setup, name), *obstacles])], "locales": locales}
+        obstacles, objects = checks.prepare(setup, Layout(setup, target), step["runs_check"])
+        return {"obstacles": [*map(notice, [*readiness.outdated_programs(setup, name), *obstacles])], "objects": objects}
 
     return as_postgres(check)
 
@@ -300,7 +307,7 @@ def perform(name: str, step: UpgradeStep) -> object:
             return node.await_wal(step["position"])
         if step["kind"] == "invalidate_slots":
             return node.invalidate_slots(step["slots"])
-        if step["kind"] in ("adopt_backups", "detach_subscriptions", "update_extensions", "analyze"):
+        if step["kind"] in ("rebuild_indexes", "adopt_backups", "detach_subscriptions", "update_extensions", "analyze"):
             return node.on_primary(step["kind"])
         if step["kind"] == "mark":
             state.save(record, step["stage"])

@@ -12,6 +12,13 @@ class Setup(UpgradeSetup, total=False):
     install_user: str
 
 
+class Collation(TypedDict):
+    # It is empty for the collation of the database.
+    name: str
+    version: str | None
+    icu_locale: str | None
+
+
 class LaterFields(TypedDict, total=False):
     """The record of an earlier release lacks these."""
 
@@ -19,6 +26,8 @@ class LaterFields(TypedDict, total=False):
     subscriptions: list[str]
     # The history files of the old version when it was stopped. A promotion adds one.
     histories: list[str]
+    # On the leader, the collations of each database that may change, when the old version was stopped.
+    collations: dict[str, list[Collation]]
 
 
 class Record(LaterFields):

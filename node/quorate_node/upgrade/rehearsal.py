@@ -11,7 +11,7 @@ from ..postgresql.privileges import NOT_REWOUND
 from ..postgresql.sql import Server, control_data
 from ..restore import inspection
 from ..restore.directories import remove_file, remove_tree, tablespaces
-from . import checks, instance, standby
+from . import checks, collations, instance, standby
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -99,12 +99,12 @@ def rehearse(request: UpgradeStepRehearse, login: Login) -> dict[str, object]:
     try:
         with side_copy.guarded(directory(setup), tablespaces(setup["old"]["data_dir"]).values()):
             copy(instance.installation(setup, setup["old"]), setup["old"], setup["old"]["data_dir"], login, old)
-            with side_copy.running(setup["old"], old):
-                pass
+            with side_copy.running(setup["old"], old) as server:
+                at_risk = collations.at_risk(server)
             instance.create(setup, old, new, None)
             instance.configure(setup, old, new)
             try:
-                upgrade_ms = milliseconds(lambda: instance.upgrade_unchanged(setup, old, new, archive_mode="off"))
+                upgrade_ms = milliseconds(lambda: instance.upgrade_unchanged(setup, old, new, at_risk, archive_mode="off"))
             except OSError as error:
                 raise Refusal("upgrade_check", version["major"], error) from None
             with open(os.devnull, "wb") as null:
@@ -112,7 +112,9 @@ def rehearse(request: UpgradeStepRehearse, login: Login) -> dict[str, object]:
             with side_copy.running(version, new) as server:
                 has_statistics = instance.keeps_statistics(version)
                 analyze_ms = 0 if has_statistics else milliseconds(lambda: instance.analyze_roughly(version, server.site))
-                return {"upgrade_ms": upgrade_ms, "pack_ms": pack_ms, "analyze_ms": analyze_ms, "query": run_query(server, request)}
+                rebuilt = collations.rebuild_and_open(server)
+                query = None if rebuilt["failures"] else run_query(server, request)
+                return {"upgrade_ms": upgrade_ms, "pack_ms": pack_ms, "analyze_ms": analyze_ms, "rebuilt": rebuilt, "query": query}
     finally:
         if not side_copy.is_running(old) and not side_copy.is_running(new):
             discard(setup)

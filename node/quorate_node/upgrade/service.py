@@ -18,8 +18,9 @@ from ..postgresql import side_copy, wal
 from ..postgresql.client import Postgresql
 from ..postgresql.installation import SOCKET_DIRECTORY
 from ..postgresql.privileges import as_postgres
+from ..postgresql.psql import SqlError
 from ..postgresql.sql import Server, control_data
-from . import instance, state
+from . import collations, instance, state
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -108,6 +109,19 @@ def stop_standby(setup: Setup, checkpoint: str) -> str:
     if (own := last_checkpoint(setup, "shut down in recovery")) != checkpoint:
         raise Refusal("upgrade_behind", own, checkpoint)
     return own
+
+
+def await_opening(setup: Setup) -> None:
+    """Waits until a standby has replayed the rebuild, for as long as it makes progress. One that accepts no connections needs no wait."""
+    server = Server(instance.installation(setup, setup["new"]))
+
+    def replayed() -> str:
+        return server.execute("SELECT pg_last_wal_replay_lsn()")
+
+    with contextlib.suppress(SqlError):
+        position = replayed()
+        while not wait_until(lambda: not collations.is_closed(server), STANDBY_SECONDS) and position != (position := replayed()):
+            pass
 
 
 def start_patroni() -> None:

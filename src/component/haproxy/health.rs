@@ -2,7 +2,7 @@
 
 use super::routes::{PRIMARY, REPLICAS, up};
 use super::{named_routes, sessions};
-use crate::cluster::{NodeName, NodeRole};
+use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::component::{ClearedBy, FindingKind, Names, hints, patroni};
 use crate::health::{Evidence, Finding, Probe, QueryResult, Scope, Stat};
 use crate::message::{Message, msg};
@@ -35,6 +35,20 @@ pub(super) fn limits(evidence: &Evidence<'_>) -> Vec<Finding> {
         return Vec::new();
     }
     sessions::judge(evidence.cluster, &evidence.answers_of(NodeRole::Proxy)).into_iter().collect()
+}
+
+/// Reports that a change of release has taken the last server of the replica port. The evidence has the tags of that change.
+pub fn restricted_reads(inventory: &Cluster, evidence: &Evidence<'_>) -> Option<Finding> {
+    let has_replica =
+        |cluster: &Cluster| cluster.replica_route().candidates().any(|node| Some(&node.name) != evidence.leader);
+    let route = inventory.replica_route();
+    (has_replica(inventory) && !has_replica(evidence.cluster) && !route.fallback).then(|| {
+        let text = msg!("port {port} refuses all clients for as long as its replicas are restricted", port = route.port);
+        Finding::degraded(named_routes::EMPTY, "cluster", text).remedy(msg!(
+            "Complete the change of release. Until then, set `haproxy.replica_fallback: yes` and run `quorate apply`, or move the readers to port {port}.",
+            port = inventory.haproxy.primary_port
+        ))
+    })
 }
 
 fn routes(evidence: &Evidence<'_>) -> Vec<Finding> {

@@ -18,6 +18,7 @@ mod service;
 mod sessions;
 mod sysctl;
 
+pub use health::restricted_reads;
 pub use metrics::EXPORTER_BUILD;
 use std::net::IpAddr;
 

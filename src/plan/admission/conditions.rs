@@ -7,7 +7,7 @@ use crate::cluster::{Cluster, Node, NodeName};
 use crate::component::checks::site::conflict;
 use crate::component::pgbackrest::FINISH_RESTORE;
 use crate::health::{
-    ClusterState, Finding, Level, MIXED_SYSTEMS, NodeRelease, Releases, SiteRole, UnfinishedWorkflow, WorkflowKind,
+    ClusterState, Finding, Level, MIXED_SYSTEMS, NodeRelease, SiteRole, UnfinishedWorkflow, WorkflowKind,
     is_standby_cluster,
 };
 use crate::message::{Message, ToMessage, msg};
@@ -216,7 +216,7 @@ impl<'a> Conditions<'a> {
                     msg!("When you have extracted the data, run `quorate extract --release {node}`."),
                 )
             }
-            Condition::MixedReleases => return Some(mixed_releases(&self.state.releases)),
+            Condition::MixedReleases => return Some(mixed_releases(self.state)),
             Condition::Restore
             | Condition::Crossover
             | Condition::Reboot
@@ -235,12 +235,11 @@ impl<'a> Conditions<'a> {
     }
 }
 
-/// Describes a cluster with two releases, and the way to one.
-pub fn mixed_releases(releases: &Releases) -> Finding {
-    let text = msg!("the database nodes run two releases: {nodes}", nodes = NodeRelease::describe(&releases.rows()));
-    Finding::degraded(MIXED_SYSTEMS, "cluster", text).remedy(msg!(
-        "Bring all database nodes to one release: run `quorate os prepare NODE` for the next one, upgrade its host, and run `quorate apply`. Or remove the nodes with the old release."
-    ))
+/// Describes a cluster with two releases, and the next step to one.
+pub fn mixed_releases(state: &ClusterState) -> Finding {
+    let text =
+        msg!("the database nodes run two releases: {nodes}", nodes = NodeRelease::describe(&state.releases.rows()));
+    Finding::degraded(MIXED_SYSTEMS, "cluster", text).remedy(crate::plan::releases::next_step(state))
 }
 
 /// Describes the effect of a major upgrade or of a restore on a delayed or cascading replica.

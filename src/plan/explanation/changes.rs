@@ -161,7 +161,14 @@ fn of_edited_file(situation: PlanInputs<'_>, file: &FileDifference) -> Option<Me
         && file.keys.keys().all(|key| key.starts_with("tags.") || key == crate::plan::HBA_KEY)
     {
         let nodes = Message::list(file.nodes.iter().map(Message::verbatim));
-        return Some(msg!("adapts {nodes} to the change of release"));
+        let is_lifted = file.keys.get(&format!("tags.{}", Standing::DUTY_TAG)).is_some_and(|[_, new]| new.is_empty());
+        // The inventory itself can have these tags.
+        let is_free = ["tags.noloadbalance", "tags.nofailover"].iter().all(|key| file.keys.contains_key(*key));
+        return Some(match (is_lifted, is_free) {
+            (true, true) => msg!("ends the restriction of {nodes}, which can serve reads and be promoted again"),
+            (true, false) => msg!("ends the restriction of {nodes}"),
+            (false, _) => msg!("adapts {nodes} to the change of release"),
+        });
     }
     if !matches!(file.cause, Cause::Hand | Cause::Both) {
         return None;

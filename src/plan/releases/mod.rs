@@ -6,7 +6,7 @@ mod texts;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use crossover::Crossover;
-pub use texts::{indexes_at_risk, redundancy, restriction_warning};
+pub use texts::{indexes_at_risk, last_reader_warnings, next_step, redundancy, restriction_warning};
 
 use super::Hosts;
 use crate::cluster::{Cluster, ComponentName, Duty, Libraries, NodeName, Standing};

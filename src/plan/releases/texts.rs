@@ -1,21 +1,53 @@
 //! What a restriction costs, and what the promotion of a restricted node risks.
 
 use super::Standings;
-use crate::cluster::{Cluster, Durability, Duty, Node, NodeName};
-use crate::health::{ClusterState, DependentKind, Finding, MIXED_SYSTEMS};
+use crate::cluster::{ClientRoute, Cluster, Durability, Duty, Node, NodeName, Readers, Standing};
+use crate::health::{ClusterState, Dependent, DependentKind, Finding, MIXED_SYSTEMS};
 use crate::message::{Message, msg};
-
-/// The number of indexes that a failover names.
-const NAMED: usize = 20;
 
 fn names<'a>(nodes: impl Iterator<Item = &'a Node>) -> Message {
     Message::list(nodes.map(|node| Message::verbatim(&node.name)))
 }
 
+fn free_replicas<'a>(
+    cluster: &'a Cluster,
+    leader: Option<&'a NodeName>,
+    standings: &'a Standings,
+) -> impl Iterator<Item = &'a Node> {
+    let is_free = |node: &&Node| standings.get(&node.name).is_none_or(|standing| standing.duty == Duty::Full);
+    cluster.database_nodes().filter(move |node| Some(&node.name) != leader).filter(is_free)
+}
+
+fn reaches_leader(route: &ClientRoute<'_>) -> bool {
+    route.fallback || route.readers == Some(Readers::Any)
+}
+
+/// Warns of each port whose last server is the replica `node`.
+pub fn last_reader_warnings(
+    cluster: &Cluster,
+    leader: Option<&NodeName>,
+    standings: &Standings,
+    node: &NodeName,
+) -> Vec<Message> {
+    let is_last = |route: &ClientRoute<'_>| {
+        free_replicas(cluster, leader, standings).filter(|one| route.admits(one)).map(|one| &one.name).eq([node])
+    };
+    let warning = |route: ClientRoute<'_>| {
+        let key = if route.name.is_some() { "fallback: yes" } else { "haproxy.replica_fallback: yes" };
+        Message::lines([
+            msg!("port {port} refuses all clients for as long as its replicas are restricted", port = route.port),
+            msg!(
+                "To keep these reads, first set `{key}` and run `quorate apply`, or move the readers to port {port}.",
+                port = cluster.haproxy.primary_port
+            ),
+        ])
+    };
+    cluster.read_routes().filter(|route| !reaches_leader(route) && is_last(route)).map(warning).collect()
+}
+
 /// Describes the redundancy that is left while the nodes have these standings.
 pub fn redundancy(cluster: &Cluster, leader: Option<&NodeName>, standings: &Standings) -> Message {
-    let is_free = |node: &&Node| standings.get(&node.name).is_none_or(|standing| standing.duty == Duty::Full);
-    let replicas = || cluster.database_nodes().filter(|node| Some(&node.name) != leader).filter(is_free);
+    let replicas = || free_replicas(cluster, leader, standings);
     let candidates = names(replicas().filter(|node| cluster.can_promote(node)));
     let failover = if candidates.is_empty() {
         msg!("no replica is left for an automatic failover")
@@ -27,7 +59,7 @@ pub fn redundancy(cluster: &Cluster, leader: Option<&NodeName>, standings: &Stan
     let commits = (cluster.durability != Durability::Async && lacks_standbys)
         .then(|| msg!("commits wait for a restricted standby"));
     let unserved = cluster.read_routes().filter(|route| !replicas().any(|node| route.admits(node))).map(|route| {
-        if route.fallback || route.readers == Some(crate::cluster::Readers::Any) {
+        if reaches_leader(&route) {
             msg!("the leader serves the reads on port {port}", port = route.port)
         } else {
             msg!("no server is left for the reads on port {port}", port = route.port)
@@ -45,13 +77,50 @@ pub fn restriction_warning(cluster: &Cluster, state: &ClusterState) -> Option<Fi
         "these nodes compare text differently from the leader, so they serve no reads and are not promoted automatically: {nodes}"
     );
     let cost = redundancy(cluster, state.leader.as_ref(), standings);
-    let is_due = |node: &&Node| state.releases.restart_due.contains(&node.name);
-    let hint = cluster.database_nodes().filter(is_restricted).find(is_due).map_or_else(
-        || msg!("If they have the newer release, run `quorate os crossover`. Otherwise upgrade their hosts or remove them, and run `quorate apply`."),
-        |node| msg!("PostgreSQL on {node} still runs with its former libraries. Run `quorate restart {node}`, then `quorate apply`.", node = node.name),
-    );
+    let hint = step_after_apply(state);
     (!nodes.is_empty())
         .then(|| Finding::degraded(MIXED_SYSTEMS, "cluster", Message::clauses([text, cost])).remedy(hint))
+}
+
+/// Names the next step of a change of release.
+pub fn next_step(state: &ClusterState) -> Message {
+    let releases = &state.releases;
+    let awaits_apply = releases.systems.iter().any(|(node, os)| {
+        let [running, decided] = [&releases.running, &releases.decided].map(|all| all.get(node).map(|one| &one.duty));
+        state.mute.contains(node)
+            || matches!(running, Some(Duty::Prepared(release)) if *release != os.to_string())
+            || running.zip(decided).is_some_and(|(running, decided)| running != decided)
+    });
+    if awaits_apply { msg!("Run `quorate apply`.") } else { step_after_apply(state) }
+}
+
+fn step_after_apply(state: &ClusterState) -> Message {
+    let releases = &state.releases;
+    let standings = if releases.decided.is_empty() { &releases.running } else { &releases.decided };
+    let is_restricted = |node: &&NodeName| standings.get(*node).is_some_and(Standing::is_restricted);
+    if let Some((node, _)) = standings.iter().find(|(_, one)| matches!(one.duty, Duty::Prepared(_))) {
+        return msg!("Upgrade the host of {node}, reboot it, and run `quorate apply`.");
+    }
+    if let Some(node) = releases.restart_due.iter().find(is_restricted) {
+        return msg!(
+            "PostgreSQL on {node} still runs with its former libraries. Run `quorate restart {node}`, then `quorate apply`."
+        );
+    }
+    let newest = releases.systems.values().map(|os| os.version).max();
+    let is_old = |node: &&NodeName| releases.systems.get(*node).is_some_and(|os| Some(os.version) < newest);
+    let replicas = || releases.systems.keys().filter(|node| state.leader.as_ref() != Some(*node));
+    let candidate = replicas().find(|node| !is_old(node) && !is_restricted(node));
+    let command = candidate.map_or_else(|| "os crossover".to_owned(), |node| format!("switchover --to {node}"));
+    match (replicas().find(is_old), state.leader.as_ref().filter(is_old)) {
+        (Some(node), Some(_)) => msg!(
+            "Run `quorate os prepare {node}`, and upgrade that host. If you replace the old hosts instead, run `quorate {command}`."
+        ),
+        (Some(node), None) => msg!("Run `quorate os prepare {node}`, and upgrade that host. Or remove that node."),
+        (None, Some(leader)) => msg!("Run `quorate {command}`, because only the leader {leader} has the old release."),
+        (None, None) => msg!(
+            "If they have the newer release, run `quorate os crossover`. Otherwise upgrade their hosts or remove them, and run `quorate apply`."
+        ),
+    }
 }
 
 /// Describes the indexes that may give wrong results on a node, if it has other libraries than they were built with.
@@ -63,9 +132,7 @@ pub fn indexes_at_risk(state: &ClusterState, node: &NodeName) -> Option<Message>
         return Some(msg!("until `quorate os crossover` has run, indexes on text can give wrong results on {node}"));
     };
     let indexes = dependents.affected(&changed).filter(|object| object.kind == DependentKind::Index);
-    let names = Message::list(indexes.clone().take(NAMED).map(crate::health::Dependent::label));
-    let more = indexes.count().saturating_sub(NAMED);
-    let names = if more > 0 { msg!("{names} (and {more} more)") } else { names };
+    let names = Dependent::labels(indexes);
     Some(if names.is_empty() {
         msg!("{node} compares text differently, but no index is at risk; run `quorate os crossover` afterwards")
     } else {

@@ -18,7 +18,7 @@ use crate::workflow::{Session, Stage};
 const STREAMING_LIMIT: Duration = Duration::from_secs(120);
 
 /// Returns the nodes with the new version. The leader can have changed since the pause.
-fn upgraded<'a>(upgrade: &Upgrade, session: &Session<'a>) -> Result<Vec<&'a Host>, ApplyError> {
+pub(super) fn upgraded<'a>(upgrade: &Upgrade, session: &Session<'a>) -> Result<Vec<&'a Host>, ApplyError> {
     let fallback = upgrade.roles()?.fallback.as_ref();
     Ok(steps::databases(session.fleet).filter(|host| Some(&host.name) != fallback).collect())
 }

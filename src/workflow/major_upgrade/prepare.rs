@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
+use serde::Deserialize;
 
-use super::{Upgrade, steps, survey};
+use super::{Remark, Upgrade, steps, survey};
 use crate::apply::ApplyError;
 use crate::apply::database::sql;
 use crate::apply::install::prepare;
 use crate::apply::run::Run;
 use crate::cluster::{ComponentName, Endpoint, Identifier, NodeName};
-use crate::health::Finding;
+use crate::health::{Dependent, Finding};
 use crate::message::{ToMessage, msg};
 use crate::observe::{Observation, ObserveError};
 use crate::plan::{self, SettingsChange, UpgradePhase};
-use crate::protocol::{InstalledVersion, Notice, Password, Prepared, UpgradeSetup, UpgradeStep};
+use crate::protocol::{InstalledVersion, Notice, Password, UpgradeSetup, UpgradeStep};
 use crate::workflow::session::out_of_order;
 use crate::workflow::{Cause, Session, Stage, task};
 
@@ -31,6 +32,15 @@ impl Stage<Upgrade> for InstallPackages {
     async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
         Box::pin(prepare::hosts_only(&session.run_with(upgrade.new.as_deref())?)).await
     }
+}
+
+/// The result of the checks on a node.
+#[derive(Deserialize)]
+struct Prepared {
+    /// The reasons why the upgrade would fail.
+    obstacles: Vec<Notice>,
+    /// The objects whose collation changes.
+    objects: Vec<Dependent>,
 }
 
 /// Tests the new version, the replay and the archiving, and refuses the upgrade with all obstacles that this run has found.
@@ -55,15 +65,19 @@ impl Stage<Upgrade> for PrepareNodes {
             let (setup, files) = (setup(shared, session, &host.name)?, changed_files(shared, &host.name));
             let title = msg!("checking the cluster with PostgreSQL {major}", major = setup.new.major);
             let step = UpgradeStep::Prepare { setup, files, runs_check: host.name == *checker };
-            let Prepared { obstacles, locales } = steps::query(session.events, host, title, &step).await?;
-            Ok((findings(&host.name, &obstacles), plan::collation_refusal(&host.name, &locales)))
+            let Prepared { obstacles, objects } = steps::query(session.events, host, title, &step).await?;
+            Ok((findings(&host.name, &obstacles), (host.name.clone(), objects)))
         });
         let (found, collations): (Vec<_>, Vec<_>) =
             join_all(prepared).await.into_iter().collect::<Result<_, ApplyError>>()?;
-        let found = found.into_iter().flatten().chain(collations.into_iter().flatten().take(1)).collect();
+        let changed = collations.iter().find(|(_, objects)| !objects.is_empty());
+        let refusal = changed.map(|(node, objects)| plan::collation_refusal(node, objects));
+        let found = found.into_iter().flatten().chain(refusal).collect();
         let mut obstacles = [upgrade.obstacles.clone(), survey::unaccepted(upgrade, session, found)?].concat();
         let run = &session.run_with(upgrade.old.as_deref())?;
         if obstacles.is_empty() && upgrade.rehearsal.is_none() {
+            let unrepaired = changed.and_then(|(_, objects)| plan::unrepaired_objects(objects));
+            upgrade.reports.extend(unrepaired.map(Remark::Warning));
             Box::pin(checkpoints(run, &roles.leader)).await?;
         }
         obstacles.extend(Box::pin(wal_obstacles(run, &roles.leader)).await?);

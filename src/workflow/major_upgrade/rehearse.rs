@@ -5,8 +5,11 @@ use std::time::Duration;
 use super::{Upgrade, prepare, steps};
 use crate::apply::{ApplyError, job};
 use crate::cluster::NodeName;
+use crate::health::Finding;
 use crate::message::msg;
+use crate::plan::UPGRADE_OBSTACLE;
 use crate::protocol::{Rehearsed, UpgradeStep};
+use crate::workflow::release::describe_failures;
 use crate::workflow::session::out_of_order;
 use crate::workflow::{Session, Stage};
 
@@ -35,9 +38,9 @@ impl Prediction {
     /// Returns the expected pause. Unpacking the files on a standby takes about as long as packing them.
     pub const fn pause(&self) -> Duration {
         let Rehearsed { upgrade_ms, pack_ms, analyze_ms, .. } = self.measured;
-        Duration::from_millis(
-            upgrade_ms.saturating_add(pack_ms.saturating_mul(2)).saturating_add(analyze_ms).saturating_add(RESTART_MS),
-        )
+        let files_ms = upgrade_ms.saturating_add(pack_ms.saturating_mul(2));
+        let started_ms = analyze_ms.saturating_add(self.measured.rebuilt.milliseconds);
+        Duration::from_millis(files_ms.saturating_add(started_ms).saturating_add(RESTART_MS))
     }
 }
 
@@ -56,7 +59,16 @@ impl Stage<Upgrade> for UpgradeCopy {
         let title = msg!("upgrading a copy while the cluster keeps running");
         let measured = steps::run_job(session.events, host, steps::REHEARSAL_JOB, title, &step).await;
         let forgotten = job::forget(host, steps::REHEARSAL_JOB).await;
-        upgrade.prediction = Some(Prediction { node, measured: measured? });
+        let measured: Rehearsed = measured?;
+        if !measured.rebuilt.failures.is_empty() {
+            let text = msg!(
+                "these indexes could not be rebuilt on a copy: {failures}",
+                failures = describe_failures(&measured.rebuilt.failures)
+            );
+            let hint = msg!("Correct the cause on the leader, or drop the index.");
+            return Err(steps::refuse(Finding::down(UPGRADE_OBSTACLE, &node, text).remedy(hint)));
+        }
+        upgrade.prediction = Some(Prediction { node, measured });
         forgotten
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
+use super::afterwards::{on_primary, upgraded};
 use super::steps::{self, UPGRADE_JOB, databases, others, perform, query};
 use super::{Remark, Upgrade};
 use crate::apply::database::pause;
@@ -21,7 +22,8 @@ use crate::host::Command;
 use crate::message::{Message, msg};
 use crate::observe::Observation;
 use crate::plan::{self, MajorUpgrade, UpgradePhase};
-use crate::protocol::{UpgradeRole, UpgradeStage, UpgradeStep};
+use crate::protocol::{IndexFailure, UpgradeRole, UpgradeStage, UpgradeStep};
+use crate::workflow::release::describe_failures;
 use crate::workflow::{Cause, Enclosed, Session, Stage, StageKind};
 
 /// Patroni's keys that describe the data of the other version. The dynamic configuration is kept.
@@ -192,8 +194,24 @@ impl Stage<Upgrade> for StartNewVersion {
             let warning = msg!("writes have resumed before the leader had a synchronous standby");
             upgrade.reports.push(Remark::Warning(warning));
         }
-        Ok(())
+        Box::pin(rebuild_indexes(upgrade, session)).await
     }
+}
+
+/// The databases with a changed collation have been closed since `pg_upgrade`. Pooled readers wait until the standbys have opened too.
+async fn rebuild_indexes(upgrade: &Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
+    let (hosts, title) = (upgraded(upgrade, session)?, msg!("rebuilding the indexes whose collation has changed"));
+    let failures: Vec<IndexFailure> = on_primary(session, hosts.clone(), title, &UpgradeStep::RebuildIndexes).await?;
+    if !failures.is_empty() {
+        let problem = msg!(
+            "the databases with a changed collation stay closed, because these indexes could not be rebuilt: {failures}",
+            failures = describe_failures(&failures)
+        );
+        let hint = msg!("A superuser can still log in with `quorate psql`. Correct the rows, or drop the index.");
+        return Err(ApplyError::ServiceDefect { problem, hint });
+    }
+    perform(session.events, hosts, msg!("waiting until the node has the rebuilt indexes"), &UpgradeStep::AwaitIndexes)
+        .await
 }
 
 async fn link_and_swap(run: &Run<'_>, roles: &MajorUpgrade, needs_files: bool) -> Result<(), ApplyError> {

@@ -16,6 +16,7 @@ pub use prepare::Preparation;
 use serde::{Deserialize, Serialize};
 pub use survey::{REHEARSAL, WORKERS};
 
+pub(super) use self::rebuild::describe_failures;
 use self::rebuild::{Rebuild, Reopen};
 use self::sides::{AwaitCandidate, CloseLeader, GoBack, HoldWork, PausePools, SeparateSides, SwitchOver};
 use self::survey::{Rehearse, Survey};

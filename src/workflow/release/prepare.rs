@@ -61,6 +61,7 @@ impl Preparation {
     fn effects(&self, session: &Session<'_>, observation: &Observation, wanted: &Standing) -> Vec<Remark> {
         let (node, state) = (&self.node, &observation.cluster_state);
         let mut standings = releases::stored(session.cluster, &observation.hosts);
+        let warnings = releases::last_reader_warnings(session.cluster, state.leader.as_ref(), &standings, node);
         standings.insert(node.clone(), wanted.clone());
         let cost = releases::redundancy(session.cluster, state.leader.as_ref(), &standings);
         let found = &state.releases;
@@ -75,7 +76,7 @@ impl Preparation {
                 msg!("The databases depend on the host's collations, so expect this to last until `quorate os crossover`, which stops clients while it rebuilds indexes.")
             }),
         ];
-        effects.into_iter().flatten().map(Remark::Effect).collect()
+        effects.into_iter().flatten().map(Remark::Effect).chain(warnings.into_iter().map(Remark::Warning)).collect()
     }
 }
 

@@ -14,7 +14,7 @@ use crate::cluster::{Duty, NodeName, NodeRole, Standing};
 use crate::health::ClusterState;
 use crate::message::{Message, msg};
 use crate::plan::releases::Crossover;
-use crate::protocol::{JobState, RebuildMark, Rebuilt, ReleaseStep};
+use crate::protocol::{IndexFailure, JobState, RebuildMark, Rebuilt, ReleaseStep};
 use crate::workflow::{Session, Stage, StageKind, task};
 
 const REBUILD_JOB: &str = "crossover";
@@ -27,8 +27,8 @@ pub(super) fn words(crossover: &Crossover) -> Vec<String> {
     crossover.changed.iter().map(ToString::to_string).collect()
 }
 
-pub(super) fn describe_failures(rebuilt: &Rebuilt) -> Message {
-    Message::clauses(rebuilt.failures.iter().map(|failure| {
+pub(in crate::workflow) fn describe_failures(failures: &[IndexFailure]) -> Message {
+    Message::clauses(failures.iter().map(|failure| {
         let (name, database, error) = (&failure.name, &failure.database, &failure.error);
         msg!("{name} in database {database} ({error})")
     }))
@@ -74,7 +74,10 @@ impl Stage<Crossing> for Rebuild {
         let rebuilt: Rebuilt = task::follow(session.events, host, &job, &step).await?;
         if !rebuilt.failures.is_empty() {
             return Err(ApplyError::ServiceDefect {
-                problem: msg!("these indexes could not be rebuilt: {failures}", failures = describe_failures(&rebuilt)),
+                problem: msg!(
+                    "these indexes could not be rebuilt: {failures}",
+                    failures = describe_failures(&rebuilt.failures)
+                ),
                 hint: msg!(
                     "Run `quorate psql {leader}`, and correct the data or drop the index. Run `SET enable_indexscan = off; SET enable_indexonlyscan = off; SET enable_bitmapscan = off` first, because the index can miss rows."
                 ),

@@ -265,7 +265,7 @@ impl Stage<Crossing> for Rehearse {
         if !rebuilt.failures.is_empty() {
             let text = msg!(
                 "these indexes could not be rebuilt on a copy: {failures}",
-                failures = describe_failures(&rebuilt)
+                failures = describe_failures(&rebuilt.failures)
             );
             return Err(task::refuse(Finding::down(REHEARSAL, "cluster", text).remedy(msg!(
                 "Correct the data on the leader, or drop the index. To find the duplicates of a unique index, group the rows by its key in `quorate psql NODE` on a node with the new release, after `SET enable_indexscan = off; SET enable_indexonlyscan = off; SET enable_bitmapscan = off`."

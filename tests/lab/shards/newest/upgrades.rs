@@ -56,7 +56,6 @@ fn to_the_released_version_with_slots_and_subscriptions() {
     remove_unknown_column_options(&stage, &upgrade);
     change_version(&stage, &upgrade);
     writers.finish_writers(&stage);
-    sql(&stage, "REINDEX TABLE past.words; ALTER COLLATION \"de-x-icu\" REFRESH VERSION");
     past.compare(&stage, &stage.safety().pause(), 1, &[]);
     stage.run(FINISH).exits(0);
     assert_runs(&stage, RELEASED);

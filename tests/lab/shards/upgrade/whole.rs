@@ -64,7 +64,6 @@ pub(super) fn upgrade_and_finish(stage: &mut Stage) {
     sql(stage, SLOW_ANALYZE);
 
     upgrade(stage);
-    sql(stage, "REINDEX TABLE past.words");
     past.compare(stage, &stage.safety().pause(), 1, &[Part::Subscription]);
     assert!(stage.lab().psql(stage.leader(), "lab", "ALTER SUBSCRIPTION outside ENABLE").err.contains("slot name"));
     past.drop_subscription(stage);
