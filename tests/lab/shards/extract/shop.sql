@@ -32,17 +32,17 @@ INSERT INTO items (order_id) SELECT id FROM orders;
 INSERT INTO gifts (order_id, wrapping) SELECT id, 'red' FROM orders WHERE id % 3 = 0;
 
 CREATE SCHEMA expected;
-CREATE TABLE expected.orders AS SELECT id, to_jsonb(orders) AS content FROM orders;
-CREATE TABLE expected.items AS SELECT order_id, to_jsonb(items) AS content FROM ONLY items UNION ALL SELECT order_id, to_jsonb(gifts) FROM gifts;
-CREATE INDEX ON expected.orders (id);
-CREATE INDEX ON expected.items (order_id);
+CREATE TABLE expected.order_rows AS SELECT id, to_jsonb(orders) AS content FROM orders;
+CREATE TABLE expected.item_rows AS SELECT order_id, to_jsonb(items) AS content FROM ONLY items UNION ALL SELECT order_id, to_jsonb(gifts) FROM gifts;
+CREATE INDEX ON expected.order_rows (id);
+CREATE INDEX ON expected.item_rows (order_id);
 CREATE TABLE expected.stop ();
 CREATE TABLE expected.steps (step int);
 
 -- The rows that are missing, wrong or duplicated. A view would be dropped with the tables.
 CREATE FUNCTION expected.differences() RETURNS SETOF jsonb LANGUAGE sql AS $$
     WITH actual AS (SELECT to_jsonb(orders) FROM orders UNION ALL SELECT to_jsonb(items) FROM ONLY items UNION ALL SELECT to_jsonb(gifts) FROM gifts),
-        wanted AS (SELECT content FROM expected.orders UNION ALL SELECT content FROM expected.items)
+        wanted AS (SELECT content FROM expected.order_rows UNION ALL SELECT content FROM expected.item_rows)
     (TABLE wanted EXCEPT ALL TABLE actual) UNION ALL (TABLE actual EXCEPT ALL TABLE wanted)
 $$;
 
@@ -57,20 +57,20 @@ BEGIN
             chosen = 1 + step * 37 % 2000;
             IF step % 4 = 0 THEN
                 WITH new AS (INSERT INTO orders (price) VALUES (step) RETURNING id, to_jsonb(orders))
-                INSERT INTO expected.orders TABLE new RETURNING id INTO chosen;
+                INSERT INTO expected.order_rows TABLE new RETURNING id INTO chosen;
                 WITH new AS (INSERT INTO gifts (order_id, wrapping) VALUES (chosen, 'blue') RETURNING order_id, to_jsonb(gifts))
-                INSERT INTO expected.items TABLE new;
+                INSERT INTO expected.item_rows TABLE new;
             ELSIF step % 4 = 1 THEN
                 UPDATE orders SET note = step WHERE id = chosen;
-                UPDATE expected.orders SET content = content || jsonb_build_object('note', step::text) WHERE id = chosen AND FOUND;
+                UPDATE expected.order_rows SET content = content || jsonb_build_object('note', step::text) WHERE id = chosen AND FOUND;
             ELSIF step % 4 = 2 THEN
                 UPDATE orders SET price = step WHERE id = chosen;
-                UPDATE expected.orders SET content = content || jsonb_build_object('price', step, 'tax', step / 10) WHERE id = chosen AND FOUND;
+                UPDATE expected.order_rows SET content = content || jsonb_build_object('price', step, 'tax', step / 10) WHERE id = chosen AND FOUND;
             ELSE
                 -- The oldest of the writer's own orders, so that some date from before a mistake and are deleted after it.
                 DELETE FROM orders WHERE step % 8 = 3 AND id = (SELECT min(id) FROM orders WHERE id > 2000) RETURNING id INTO chosen;
-                DELETE FROM expected.orders WHERE id = chosen;
-                DELETE FROM expected.items WHERE order_id = chosen;
+                DELETE FROM expected.order_rows WHERE id = chosen;
+                DELETE FROM expected.item_rows WHERE order_id = chosen;
             END IF;
         EXCEPTION WHEN undefined_table THEN
         END;
