@@ -188,6 +188,20 @@ class Dependents(Instance):
                 self.assertEqual(self.contents(), before)
                 self.assertEqual(self.sql("SELECT count(*) FROM totals"), "2")
 
+    def test_a_partitioned_table_keeps_its_identity_and_its_privileges_and_names_its_publication(self):
+        self.keep("""
+        CREATE ROLE reader; CREATE ROLE writer; ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO reader, PUBLIC;
+        CREATE TABLE "L'og" (id int GENERATED ALWAYS AS IDENTITY, year int, PRIMARY KEY (year, id)) PARTITION BY LIST (year);
+        CREATE TABLE part PARTITION OF "L'og" DEFAULT; INSERT INTO "L'og" (year) SELECT 1 FROM generate_series(1, 100);
+        REVOKE ALL ON "L'og" FROM reader, PUBLIC; GRANT INSERT ON "L'og" TO writer; CREATE PUBLICATION feed FOR ALL TABLES;
+        """)
+        before = self.contents()
+        for dependents in (True, False):
+            self.sql("DROP TABLE \"L'og\"")
+            self.assertEqual([note["arguments"] for note in self.compare("L'og", dependents=dependents)["notes"]], [{"names": "feed"}])
+            self.restore()
+            self.assertEqual(self.contents(), before)
+
     def test_the_owners_can_load_the_file_and_so_can_psql(self):
         self.keep("""
         CREATE ROLE app; CREATE ROLE analyst; CREATE ROLE both_roles LOGIN IN ROLE app, analyst; GRANT ALL ON SCHEMA public TO app, analyst;

@@ -85,7 +85,7 @@ PATTERNS = f"""{CLOSURE}{ALL_PATTERNS}
 WHERE c.oid IN (TABLE family) OR (:with_needed AND relkind IN ('S', 'r', 'p') AND (c.tableoid, c.oid) IN (TABLE needed))
 """
 
-DATA_PATTERNS = f"{ALL_PATTERNS} WHERE c.oid = ANY (:'tables'::oid[]) AND relkind IN ('S', 'r')"
+DATA_PATTERNS = f"{ALL_PATTERNS} WHERE c.oid = ANY (:'tables'::oid[]) AND relkind IN ('S', 'r', 'p')"
 
 # The partitions whose parent is not among the tables or below them.
 LONE_PARTITIONS = f"""{CLOSURE}
@@ -103,6 +103,13 @@ WHERE needed > current_setting('max_locks_per_transaction')::int
 DETACH = f"""{CLOSURE}
 SELECT format('ALTER EXTENSION %I DROP TABLE %s', extname, objid::regclass) FROM pg_depend JOIN pg_extension e ON e.oid = refobjid
 WHERE classid = 'pg_class'::regclass AND deptype = 'e' AND objid IN (TABLE family) \\gexec
+"""
+
+# A publication of all tables or of a schema includes a table as soon as it is created again.
+WIDE_PUBLICATIONS = f"""{CLOSURE}
+SELECT string_agg(DISTINCT quote_ident(pubname), ', ') FROM pg_publication p JOIN pg_publication_tables USING (pubname)
+WHERE format('%I.%I', schemaname, tablename) IN (SELECT oid::regclass::text FROM family)
+    AND NOT EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid IN (TABLE family))
 """
 
 MAY_HAVE_LARGE_OBJECTS = """

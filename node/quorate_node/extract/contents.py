@@ -39,6 +39,24 @@ EXCEPTION WHEN foreign_key_violation THEN
 END
 """
 
+# pg_dump writes the privileges of a relation as if it had none, but CREATE applies the default privileges of the loading role.
+WITHOUT_DEFAULTS = b"""DO $$
+DECLARE
+    statement text;
+BEGIN
+    FOR statement IN
+        SELECT DISTINCT format('REVOKE ALL ON %%s FROM %%s', c.oid::regclass,
+            CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END)
+        FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace, aclexplode(relacl)
+        WHERE (nspname, relname) = (convert_from(decode('%s', 'hex'), getdatabaseencoding()),
+            convert_from(decode('%s', 'hex'), getdatabaseencoding())) AND grantee <> relowner
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END
+$$;
+"""
+
 SET_PATH = b"SELECT pg_catalog.set_config('search_path', %s, false);\n"
 
 
@@ -103,6 +121,12 @@ def tolerate_violations(entries: list[Entry]) -> None:
             while quote in body:
                 quote = quote[:-1] + b"_$"
             entry.statement = b"DO " + quote + body + quote + b";\n"
+
+
+def revoke_default_privileges(entries: list[Entry]) -> None:
+    for entry in entries:
+        if entry.kind in (b"TABLE", b"VIEW", b"MATERIALIZED VIEW", b"SEQUENCE") and entry.statement:
+            entry.statement += WITHOUT_DEFAULTS % tuple((name or b"").hex().encode() for name in entry.name)
 
 
 def set_search_paths(entries: list[Entry], paths: dict[tuple[int, int], bytes]) -> list[Entry]:

@@ -116,6 +116,9 @@ def extract(workspace: Workspace, request: ExtractRequestDump, copy: Copy, progr
             user_code.without_event_triggers(server, database, catalog.DETACH, tables=oids)
             if server.execute(catalog.MAY_HAVE_LARGE_OBJECTS, database, tables=oids) == "t":
                 notes.append(notice("extract_large_objects"))
+            is_file = request["writes_dump"] and not request["working_name"]
+            if is_file and (publications := server.execute(catalog.WIDE_PUBLICATIONS, database, tables=oids)):
+                notes.append(notice("extract_published", publications))
             if (existing := request.get("existing")) is not None:
                 missing = Missing(server, database, oids, existing)
                 lacking = name_missing(missing, tables, dependents, notes)

@@ -28,6 +28,8 @@ LIST_ENTRY = re.compile(r"^([0-9]+); ([0-9]+) ([0-9]+) (.*)\n(?:;\tdepends on:(.
 # Unlike --schema-only, these sections include the refresh of a materialized view.
 WITHOUT_ROWS = ("--section=pre-data", "--section=post-data")
 
+HAS_DEFAULT_PRIVILEGES = "SELECT to_json(EXISTS (SELECT FROM pg_default_acl WHERE defaclobjtype IN ('r', 'S')))"
+
 # pg_dump writes most defaults as a part of their table.
 DEFAULTS = """
 SELECT coalesce(json_agg(json_build_array(d.tableoid::bigint, d.oid::bigint, pg_get_userbyid(relowner), encode(convert_to(format(
@@ -83,9 +85,11 @@ class Writer:
         path = self.pg_dump("dump", *self.table_options(catalog.PATTERNS, self.tables, with_needed="false"))
         partitions = self.server.select(catalog.LONE_PARTITIONS, self.database, tables=self.tables) if self.tables else []
         paths = user_code.callers(self.server, self.database)
+        has_defaults = self.tables and self.server.select(HAS_DEFAULT_PRIVILEGES, self.database)
         with contextlib.suppress(UnknownFormatError):
             archive = Archive(path)
-            if partitions or any(entry.address in paths for entry in archive.entries):
+            contents.revoke_default_privileges(archive.entries if has_defaults else [])
+            if partitions or has_defaults or any(entry.address in paths for entry in archive.entries):
                 archive.write(contents.set_search_paths(contents.attach_last(archive.entries, partitions), paths))
 
     def with_dependents(self, missing: Missing) -> tuple[list[str], list[Notice]]:
@@ -108,6 +112,7 @@ class Writer:
         if all(entry.kind in contents.SETTINGS for entry in entries):
             raise Refusal("extract_not_included", ", ".join(lost))
         contents.tolerate_violations(entries)
+        contents.revoke_default_privileges(entries if self.server.select(HAS_DEFAULT_PRIVILEGES, self.database) else [])
         entries = contents.attach_last(entries, self.server.select(catalog.LONE_PARTITIONS, self.database, tables=relations))
         data.write(contents.set_search_paths(entries, user_code.callers(self.server, self.database)))
         owners = sorted({entry.owner.decode("utf-8", "replace") for entry in entries if entry.owner})
