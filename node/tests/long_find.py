@@ -91,6 +91,7 @@ class Find(ScratchCluster):
     def test_a_rewrite_is_no_mistake_but_the_changes_before_it_are_found(self):
         deleted = self.commit("DELETE FROM orders WHERE id > 500;")
         self.sql("VACUUM FULL public.orders; CLUSTER public.orders USING orders_pkey; REINDEX TABLE public.orders; VACUUM FULL pg_class")
+        self.sql("ALTER TABLE public.orders ALTER id TYPE bigint")
         updated = self.commit("UPDATE orders SET note = 'b';")
         truncated = self.commit("TRUNCATE orders RESTART IDENTITY;")
         self.sql("CREATE TABLE public.scratch AS SELECT 1; BEGIN; CREATE TABLE public.never (n int); DROP TABLE public.never; COMMIT")
@@ -110,6 +111,21 @@ class Find(ScratchCluster):
             (partition, "dropped", ["public.log_2"]), (whole, "dropped", ["public.log"]),
         ]  # fmt: skip
         self.assertEqual(self.found("log"), expected)
+
+    def test_a_table_is_followed_through_a_detach_a_swap_and_a_rewrite(self):
+        inserted = self.commit("INSERT INTO log SELECT generate_series(0, 199);")
+        deleted = self.commit("DELETE FROM orders WHERE id > 100;")
+        self.commit("ALTER TABLE log DETACH PARTITION log_2; CREATE TABLE copy (LIKE orders);")
+        self.commit("ALTER TABLE orders RENAME TO old; ALTER TABLE copy RENAME TO orders;")
+        dropped, emptied = self.commit("DROP TABLE log_2, old;"), self.commit("TRUNCATE orders; ALTER TABLE orders ALTER id TYPE bigint;")
+        result = self.search("log", "orders")
+        expected = [(inserted, 200, ["public.log"]), (deleted, 900, ["public.orders"]), (dropped, 0, ["public.log_2", "public.old"])]
+        self.assertEqual([(one["xid"], one["inserted"] + one["deleted"], one["tables"]) for one in result["transactions"]], expected)
+        self.assertIn(str(emptied), [note["arguments"].get("xid") for note in result["notes"]])
+
+    def test_a_database_that_was_closed_first_is_listed(self):
+        self.sql("CREATE DATABASE shop; ALTER DATABASE shop ALLOW_CONNECTIONS false; DROP DATABASE shop")
+        self.assertEqual([one[1] for one in self.found(database="shop")], ["dropped_database"])
 
     def test_a_dropped_database_is_whole_before_its_transaction(self):
         self.sql("CREATE DATABASE shop; CREATE DATABASE other")

@@ -320,7 +320,8 @@ TEXTS = {
         "the search ends at about {time}, because WAL segment {segment} is missing or damaged",
         "Add `--ignore recovery.incomplete` to see the transactions before that, or choose a later time for `--since`.",
     ),
-    "find_locked": Text("transaction {xid} at {time} has deleted files, but a locked catalog hides their tables"),
+    "find_unnamed": Text("the tables at transaction {xid} of {time} could not be read, so the list may be incomplete: {error}"),
+    "find_rewritten": Text("transaction {xid} of {time} has rewritten {names}, and may also have truncated it"),
     "find_not_replayed": Text(
         "the copy that names the tables cannot be read at LSN {lsn}",
         "Choose an earlier time for `--since`, so that an earlier backup is used. `quorate backup list` shows the backups.",
@@ -349,6 +350,9 @@ TEXTS = {
     "extract_tables_exist": Text("the file lacks these tables and their rows, because the cluster has tables of that name: {names}"),
     "extract_not_included": Text(
         "the cluster lacks these parts of existing objects, which a dump cannot add: {names}", "Extract their tables with `--into`."
+    ),
+    "extract_published": Text(
+        "the subscribers of {names} get the rows that you load; after a DROP TABLE, they still have them, so empty their table first"
     ),
     "extract_prepared": Text("prepared transactions that were open at that time are left out: {count}"),
     "extract_large_objects": Text("the tables may refer to large objects, which only an extraction of the whole database includes"),

@@ -10,12 +10,12 @@ from typing import cast
 from ..common.texts import Refusal, notice
 from ..postgresql import side_copy, wal
 from ..postgresql.privileges import as_postgres
-from ..postgresql.psql import SqlTimeoutError
+from ..postgresql.psql import SqlError
 from ..postgresql.sql import Server
 from ..restore import damage, planning, target, transaction
 from ..restore.wal_reader import Reader, Unreadable
 from . import find_copy, from_backup
-from .find_names import Names, outcomes, within
+from .find_names import Names, outcomes, rewritten, within
 from .find_scan import Scan
 
 TYPE_CHECKING = False
@@ -51,7 +51,8 @@ class Finder:
         self.names, self.mistakes = Names(request["database"], request["tables"]), list["Mistake"]()
         # The cluster's catalog says nothing about a history that it has abandoned.
         self.is_own_history = self.archive.history.timeline == self.live["timeline"]
-        for oid, name in self.current_databases().items():
+        current = self.current_databases()
+        for oid, name in current.items() if self.names.wanted else ():
             self.names.look(Server(site), oid, name, set(), set())
         self.first = self.first_segment()
         self.scan = self.read()
@@ -107,10 +108,12 @@ class Finder:
         """Returns the commits that only a copy can explain. A database that no longer exists may have had the wanted name."""
         server, deletions, current = Server(self.site), self.scan.deletions, self.current_databases()
         others = set(server.select(VALID_DATABASES) if self.is_own_history else ()) - set(current)
-        for oid, name in current.items():
+        for oid, name in current.items() if self.names.wanted else ():
             self.names.learn_strangers(server, oid, name, {one for deletion in deletions for one in within(deletion.locked, oid)})
         commits = [one for one in deletions if databases_of(one) - others and self.names.may_matter(one)]
         commits += [self.scan.last_end] if self.scan.last_end and self.names.wanted and not self.is_own_history else []
+        # A table may have lost its name or its parent before it was dropped.
+        commits += [self.scan.first_end] if self.scan.first_end and self.names.wanted and commits else []
         return sorted(commits, key=lambda commit: commit.stop)
 
     def add(self, commit: Transaction, kind: MistakeKind, tables: list[str]) -> None:
@@ -127,20 +130,22 @@ class Finder:
         stepped.advance(server, *commit.stop)
         names, before = self.names, {}
         databases = {oid: name for oid, name in names.current(server).items() if oid in databases_of(commit) or not databases_of(commit)}
-        for oid, name in databases.items():
+        if databases and commit.dropped_database:
+            self.add(commit, "dropped_database", [])
+        for oid, name in databases.items() if names.wanted or commit.deleted else ():
             if origins := from_backup.excluded_origins(self.workspace.data, oid):
                 return origins
             tables = names.look(server, oid, name, within(commit.locked, oid), within(commit.deleted, oid))
             before[oid] = {number: table for number, table in tables.items() if table["named"] or not names.wanted}
             names.learn_strangers(server, oid, name, within(commit.locked, oid))
-        if databases and commit.dropped_database:
-            self.add(commit, "dropped_database", [])
-        elif databases and commit.deleted:
+        if databases and commit.deleted:
             stepped.advance(server, find_copy.record_end(commit.lsn, commit.length, self.archive.segment_bytes), commit.lsn)
             for oid, name in databases.items():
                 after = names.look(server, oid, name, set(before[oid]), set())
                 for kind, affected in outcomes(commit, oid, before[oid], after).items():
                     self.add(commit, kind, affected)
+                if commit.has_replaced_twice and (doubtful := rewritten(commit, oid, before[oid], after)):
+                    self.notes.append(notice("find_rewritten", commit.xid, commit.time, ", ".join(doubtful)))
         return []
 
     def choose_copy(self, included: list[int]) -> from_backup.Choice:
@@ -165,8 +170,12 @@ class Finder:
                     try:
                         if origins := self.examine(stepped, server, commit):
                             return origins
-                    except SqlTimeoutError:
-                        self.notes.append(notice("find_locked", commit.xid, commit.time))
+                    except SqlError as error:
+                        # Only the wanted database may be locked or closed.
+                        if server.is_in_recovery() is None and not isinstance(error, TimeoutError):
+                            raise
+                        self.notes.append(notice("find_unnamed", commit.xid, commit.time, error))
+                        self.names.unseen.clear()
         # Counting the rows of every file in the first pass would need memory for every transaction.
         if self.names.files.keys() - known:
             self.scan = self.read()

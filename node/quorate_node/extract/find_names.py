@@ -67,8 +67,8 @@ class Names:
         # A database can be renamed, or dropped and created again. The same holds for a table.
         self.databases: set[int] = set()
         self.roots: set[Key] = set()
-        # The relations that belong to the wanted tables, those that do not, and the name for each file of the former.
-        self.members: set[Key] = set()
+        # The tables that belong or have belonged to the wanted ones, the other relations, and the files of the former.
+        self.members: dict[Key, str] = {}
         self.strangers: set[Key] = set()
         self.files: dict[Key, str] = {}
 
@@ -89,9 +89,10 @@ class Names:
         roots = "{" + ",".join(map(str, within(self.roots, database))) + "}"
         tables: list[Table] = select(server, TABLES.format(oids=array(oids), files=array(files)), name, roots=roots)
         for table in tables:
-            if table["named"]:
-                self.members.add((database, table["oid"]))
-                self.files.update({(database, table["file"]): table["named"]} if table["file"] else {})
+            # A renamed table and a detached partition keep the name under which they were found.
+            if named := self.members.get((database, table["oid"]), table["named"]):
+                self.members[database, table["oid"]] = table["named"] = named
+                self.files.update({(database, table["file"]): named} if table["file"] else {})
         return {table["oid"]: table for table in tables}
 
     def learn_strangers(self, server: Server, database: int, name: str, oids: set[int]) -> None:
@@ -103,7 +104,7 @@ class Names:
         # The rewrite of a catalog locks it, so that the copy could not be read.
         if any(oid < FIRST_USER_OID for _, oid in others) and not transaction.dropped_database:
             return False
-        return not (self.wanted and others) or bool(others & self.members or others - self.strangers)
+        return not (self.wanted and others) or bool(others & self.members.keys() or others - self.strangers)
 
 
 def outcomes(transaction: Transaction, database: int, before: dict[int, Table], after: dict[int, Table]) -> dict[MistakeKind, list[str]]:
@@ -127,3 +128,8 @@ def outcomes(transaction: Transaction, database: int, before: dict[int, Table], 
         if oid in kinds and all(kinds.get(parent) != kinds[oid] for parent in table["parents"]):
             names.setdefault(kinds[oid], []).append(table["name"])
     return names
+
+
+def rewritten(transaction: Transaction, database: int, before: dict[int, Table], after: dict[int, Table]) -> list[str]:
+    locked = within(transaction.locked, database)
+    return [table["name"] for oid, table in before.items() if oid in after and table["file"] != after[oid]["file"] in locked]

@@ -23,7 +23,8 @@ ROWS = re.compile(
     rb"rmgr: Heap[^,]*, tx: +([0-9]+), [^d]*desc: (?:HOT_)?(?:([IUD])(?:NSERT|PDATE|ELETE)|MULTI_INSERT\S* (?:ntuples: )?([0-9]+))"
     rb"[^#]*#0: rel [0-9]+/([0-9]+/[0-9]+)"
 )
-COLUMNS = {b"": 0, b"I": 0, b"U": 1, b"D": 2}
+INSERTED = 0
+COLUMNS = {b"": INSERTED, b"I": INSERTED, b"U": 1, b"D": 2}
 
 # Every exclusive lock is logged for the standbys. It is the only record that has the OID of a table.
 LOCKS = re.compile(rb"desc: LOCK (xid [^\n]*)")
@@ -41,6 +42,8 @@ class Transaction:
     def __init__(self) -> None:
         self.locked, self.created, self.deleted = set["Key"](), set["Key"](), set["Key"]()
         self.dropped_database: int | None = None
+        # Whether it has given a table or an index an empty file, and then another one.
+        self.has_replaced_twice = False
         # The LSNs of the record that makes the result visible or the database unusable, and of the one before it.
         self.stop = (0, 0)
         self.xid, self.time, self.lsn, self.length = 0, "", 0, 0
@@ -66,6 +69,8 @@ class Scan:
         self.deletions: list[Transaction] = []
         # The number of rows, the negated LSN, the ID, the time, and the rows by file and column.
         self.largest: list[tuple[int, int, int, str, dict[tuple[bytes, int], int]]] = []
+        # The first transaction that has ended in the period, and the last one.
+        self.first_end: Transaction | None = None
         self.last_end: Transaction | None = None
 
     def transaction(self, xid: bytes) -> Transaction:
@@ -96,6 +101,8 @@ class Scan:
             xid, rest = end[5] or end[1], end[7]
             if rest or xid in self.rows or xid in self.open:
                 self.finish(end, [xid, *(found[1].split() if rest and (found := CHILDREN.search(rest)) else ())])
+        if not self.first_end and (first := next((end for end in ends if end[6] >= self.since), None)):
+            self.first_end = ended(Transaction(), first)
         if ends:
             self.last_end = ended(Transaction(), ends[-1])
 
@@ -107,20 +114,27 @@ class Scan:
         rows = counts[0] if counts else {}
         for key, count in (item for child in counts[1:] for item in child.items()):
             rows[key] = rows.get(key, 0) + count
+        deleted = DELETED.search(end[7]) if end[7] else None
+        if deleted or (parts and parts[0].dropped_database):
+            whole = self.note_deletion(end, parts, files_of(deleted[1] if deleted else b""))
+            # ALTER TABLE copies the rows into the file of a temporary table.
+            copies = {b"%d/%d" % file for file in whole.created & whole.locked} if whole.deleted else set()
+            rows = {key: count for key, count in rows.items() if key[0] not in copies or key[1] != INSERTED}
         # Of two equal transactions, the earlier one stays.
         if rows and (len(self.largest) < LARGEST or sum(rows.values()) > self.largest[0][0]):
             heapq.heappush(self.largest, (sum(rows.values()), -lsn_of(end[2]), int(xids[0]), f"{end[6].decode()}+00", rows))
             if len(self.largest) > LARGEST:
                 heapq.heappop(self.largest)
-        deleted = DELETED.search(end[7]) if end[7] else None
-        if deleted or (parts and parts[0].dropped_database):
-            whole = parts[0] if parts and parts[0].dropped_database else Transaction()
-            for part in parts:
-                whole.locked |= part.locked
-                whole.created |= part.created
-            whole.deleted = files_of(deleted[1] if deleted else b"") - whole.created
-            if whole.deleted or whole.dropped_database:
-                self.deletions.append(ended(whole, end))
+
+    def note_deletion(self, end: tuple[bytes, ...], parts: list[Transaction], files: set[Key]) -> Transaction:
+        whole = parts[0] if parts and parts[0].dropped_database else Transaction()
+        for part in parts:
+            whole.locked |= part.locked
+            whole.created |= part.created
+        whole.deleted, whole.has_replaced_twice = files - whole.created, bool(files & whole.created - whole.locked)
+        if whole.deleted or whole.dropped_database:
+            self.deletions.append(ended(whole, end))
+        return whole
 
 
 def ended(transaction: Transaction, end: tuple[bytes, ...]) -> Transaction:
