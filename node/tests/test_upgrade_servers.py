@@ -122,6 +122,18 @@ class ChangedCollations(OldCluster):
         self.assertEqual((failures, rebuilt, is_stale), ([], ["named.words", "whole.words"], False))
         self.assertEqual(opened, "named=7,postgres=-1,same=-1,whole=-1|0")
 
+    def test_a_subscription_waits_for_the_rebuild_and_a_database_without_indexes_stays_open(self):
+        subscribe = "CREATE SUBSCRIPTION {} CONNECTION 'host=/nonexistent' PUBLICATION p WITH (connect = false);"
+        table = 'CREATE TABLE t (word text COLLATE "de-x-icu" {});'
+        self.create("named", "", table.format("UNIQUE") + subscribe.format("active") + subscribe.format("idle") + self.OUTDATE)
+        self.create("plain", "", table.format("") + self.OUTDATE)
+        server, enabled = Server(self.site), "SELECT string_agg(subname, ',') FROM pg_subscription WHERE subenabled"
+        self.sql("UPDATE pg_subscription SET subenabled = true WHERE subname = 'active'")
+        as_postgres(lambda: collations.close_stale(server, collations.at_risk(server)))
+        self.assertEqual((self.sql(self.STATE).partition("|")[0], self.sql(enabled)), ("named=0,plain=-1,postgres=-1", ""))
+        as_postgres(lambda: collations.rebuild_and_open(server))
+        self.assertEqual((self.sql(self.STATE), self.sql(enabled)), ("named=-1,plain=-1,postgres=-1|0", "active"))
+
     def test_a_duplicate_keeps_the_database_closed_until_it_is_removed(self):
         script = """
             CREATE TABLE t (n int, word text COLLATE "de-x-icu"); INSERT INTO t VALUES (1, 'same'), (2, 'same');

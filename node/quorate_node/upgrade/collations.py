@@ -52,12 +52,26 @@ WHERE format('%s.%I', collnamespace::regnamespace, collname) = old.name AND coll
 """
 
 # The limit does not apply to a superuser. It is in the WAL, so a standby opens exactly when it has replayed the rebuild.
+# Nor does it stop a subscription. ALTER SUBSCRIPTION could fire an event trigger, which must not write to a linked file.
 CLOSE = r"""
 BEGIN;
-SELECT format('ALTER DATABASE %I SET quorate.connection_limit = %L', datname, datconnlimit),
-    format('ALTER DATABASE %I CONNECTION LIMIT 0', datname)
+SELECT format('ALTER DATABASE %I SET quorate.connection_limit = %L', datname, datconnlimit)
 FROM pg_database WHERE datname = current_database() \gexec
+\if :has_indexes
+SELECT format('ALTER DATABASE %I CONNECTION LIMIT 0', current_database()) \gexec
+WITH disabled AS (
+    UPDATE pg_subscription SET subenabled = false FROM pg_database d WHERE d.oid = subdbid AND datname = current_database() AND subenabled
+    RETURNING subname)
+SELECT format('ALTER DATABASE %I SET quorate.subscriptions = %L', current_database(), json_agg(subname))
+FROM disabled HAVING count(*) > 0 \gexec
+\endif
 COMMIT;
+"""
+
+DISABLED = """
+SELECT coalesce(json_agg(json_build_object('database', datname, 'subscriptions', option_value::json, 'jobs', '[]'::json)), '[]')
+FROM pg_database JOIN pg_db_role_setting ON setdatabase = pg_database.oid AND setrole = 0, pg_options_to_table(setconfig)
+WHERE option_name = 'quorate.subscriptions'
 """
 
 CLOSED = """
@@ -68,6 +82,7 @@ WHERE option_name = 'quorate.connection_limit'
 OPEN = rf"""
 BEGIN;
 SELECT format('ALTER DATABASE %I CONNECTION LIMIT %s', datname, option_value::int),
+    format('ALTER DATABASE %I RESET quorate.subscriptions', datname),
     format('ALTER DATABASE %I RESET quorate.connection_limit', datname) {CLOSED} \gexec
 COMMIT;
 """
@@ -103,11 +118,14 @@ def affected(old: sql.Server, new: sql.Server) -> list[catalog.Dependent]:
 
 
 def close_stale(new: sql.Server, recorded: dict[str, list[Collation]]) -> None:
-    """Gives the upgraded cluster the versions that its indexes were built with, and closes each database in which one is outdated."""
+    """Gives the upgraded cluster the versions that its indexes were built with, and closes each database with an outdated index."""
     for database, collations in recorded.items():
         new.execute(RESTORE_VERSIONS, database, collations=json.dumps(collations, ensure_ascii=False))
-        if new.select(catalog.DEPENDENTS, database)["has_stale_order"]:
-            new.execute(CLOSE, database)
+        found = new.select(catalog.DEPENDENTS, database)
+        # The pooler and pg_rewind log in to the database with quorate's own tables, whose keys are ASCII.
+        has_indexes = any(one["is_stale"] and one["kind"] == "index" and not one["name"].startswith("quorate.") for one in found["objects"])
+        if found["has_stale_order"]:
+            new.execute(CLOSE, database, has_indexes=str(has_indexes))
 
 
 def is_closed(server: sql.Server) -> bool:
@@ -121,5 +139,6 @@ def rebuild_and_open(new: sql.Server) -> Rebuilt:
         return {"milliseconds": 0, "failures": []}
     rebuilt = rebuild.rebuild(server, (), (), lambda *_: None)
     if not rebuilt["failures"]:
+        catalog.set_work(server, server.select(DISABLED), True)
         server.execute(OPEN)
     return rebuilt

@@ -201,6 +201,10 @@ class Node:
         if as_postgres(server.is_in_recovery) is not False:
             return None
         if kind == "rebuild_indexes":
+            # The WAL of the rebuild could fill the disk while archiving fails. A later step reports a fault of the repository.
+            if as_postgres(lambda: collations.is_closed(server)):
+                with contextlib.suppress(Refusal, OSError):
+                    as_postgres(lambda: afterwards.adopt_backups(self.name, version["bin_dir"], is_undo=False))
             return as_postgres(lambda: collations.rebuild_and_open(server))["failures"]
         if kind == "update_extensions":
             return as_postgres(lambda: afterwards.update_extensions(server))
