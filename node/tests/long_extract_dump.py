@@ -202,6 +202,14 @@ class Dependents(Instance):
             self.restore()
             self.assertEqual(self.contents(), before)
 
+    def test_an_existing_table_keeps_its_privileges_and_a_published_parent_needs_no_warning(self):
+        self.keep(f"{PARTITIONS} CREATE ROLE reader; ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO reader;"
+                  "CREATE PUBLICATION feed FOR TABLE log")  # fmt: skip
+        self.sql("GRANT SELECT ON log_1 TO reader")
+        self.assertEqual(self.extract("log_1")["notes"], [])
+        self.sql("\\set ON_ERROR_STOP off\n" + self.run_program("pg_restore", "-s", "-f", "-", f"{self.space.root}/dump").stdout)
+        self.assertEqual(self.sql("SELECT has_table_privilege('reader', 'log_1', 'select')"), "t")
+
     def test_the_owners_can_load_the_file_and_so_can_psql(self):
         self.keep("""
         CREATE ROLE app; CREATE ROLE analyst; CREATE ROLE both_roles LOGIN IN ROLE app, analyst; GRANT ALL ON SCHEMA public TO app, analyst;

@@ -109,7 +109,8 @@ WHERE classid = 'pg_class'::regclass AND deptype = 'e' AND objid IN (TABLE famil
 WIDE_PUBLICATIONS = f"""{CLOSURE}
 SELECT string_agg(DISTINCT quote_ident(pubname), ', ') FROM pg_publication p JOIN pg_publication_tables USING (pubname)
 WHERE format('%I.%I', schemaname, tablename) IN (SELECT oid::regclass::text FROM family)
-    AND NOT EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid IN (TABLE family))
+    AND NOT EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = p.oid
+        AND prrelid IN (TABLE family UNION SELECT relid::oid FROM family, pg_partition_ancestors(family.oid)))
 """
 
 MAY_HAVE_LARGE_OBJECTS = """

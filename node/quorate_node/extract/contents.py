@@ -40,6 +40,7 @@ END
 """
 
 # pg_dump writes the privileges of a relation as if it had none, but CREATE applies the default privileges of the loading role.
+# If CREATE has failed, the relation is another one, and must keep its privileges.
 WITHOUT_DEFAULTS = b"""DO $$
 DECLARE
     statement text;
@@ -50,6 +51,8 @@ BEGIN
         FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace, aclexplode(relacl)
         WHERE (nspname, relname) = (convert_from(decode('%s', 'hex'), getdatabaseencoding()),
             convert_from(decode('%s', 'hex'), getdatabaseencoding())) AND grantee <> relowner
+            AND pg_get_userbyid(relowner) = current_user AND pg_relation_size(c.oid) <= CASE relkind WHEN 'S' THEN 8192 ELSE 0 END
+            AND grantee IN (SELECT (aclexplode(defaclacl)).grantee FROM pg_default_acl WHERE defaclrole = relowner)
     LOOP
         EXECUTE statement;
     END LOOP;
