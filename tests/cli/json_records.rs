@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 const PAGE: &str = include_str!("../../docs/reference/json.md");
 
 /// Arguments for the commands that require some. The other commands are run without arguments.
-const ARGUMENTS: [(&str, &str); 18] = [
+const ARGUMENTS: [(&str, &str); 19] = [
     ("drill run", "all"),
     ("init", "-i new.yml --vip 192.0.2.9 192.0.2.1 192.0.2.2 192.0.2.3"),
     ("secrets rotate", "superuser"),
@@ -21,6 +21,7 @@ const ARGUMENTS: [(&str, &str); 18] = [
     ("connection", "app -d postgres"),
     ("failover", "db02"),
     ("reinit", "db02"),
+    ("os prepare", "db02"),
     ("node remove", "db02"),
     ("restore", "--latest"),
     ("extract", "--cancel"),
@@ -53,7 +54,8 @@ const OFFLINE: [&str; 16] = [
 ];
 
 /// The types that are serialized as a record or as a part of one. The types of their fields are found from the sources.
-const TYPES: [(&str, &str); 19] = [
+const TYPES: [(&str, &str); 20] = [
+    ("transaction", "Mistake"),
     ("warning", "FileProblem"),
     ("finding", "Finding"),
     ("node", "NodeStatus"),

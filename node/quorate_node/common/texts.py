@@ -299,7 +299,7 @@ TEXTS = {
     ),
     "xid_unknown": Text(
         "the WAL archive has no commit of transaction {xid}",
-        "The transaction was rolled back, is a subtransaction, or is older than the backups. `quorate extract --find` lists the IDs.",
+        "The transaction was rolled back, is a subtransaction, or is older than the backups. `extract --find` lists the IDs.",
     ),
     "xid_ambiguous": Text(
         "transaction {xid} was committed on more than one timeline: {timelines}", "Choose one of these timelines with `--timeline`."

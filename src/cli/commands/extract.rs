@@ -280,7 +280,7 @@ fn search(context: &Context, cluster: &Cluster, extraction: &Extraction) -> Resu
     let found = result.map_err(|failure| {
         if failure.code >= exit::SIGNALS { Failure { hints: vec![continues()], ..failure } } else { failure }
     })?;
-    find::show(context, VERB, extraction, found)
+    find::show(context, VERB, found)
 }
 
 fn release(context: &Context, cluster: &Cluster, node: &NodeName) -> Result<bool, Failure> {

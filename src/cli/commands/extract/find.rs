@@ -1,19 +1,15 @@
 //! Prints the result of `quorate extract --find`.
 
-use std::fmt::Write as _;
-
 use quorate::backup::Mistakes;
-use quorate::cluster::shell_word;
 use quorate::message::{msg, plural};
 use quorate::report;
-use quorate::workflow::extract::Extraction;
 use serde_json::json;
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
 use crate::cli::output;
 
-pub(super) fn show(context: &Context, verb: &str, extraction: &Extraction, found: Mistakes) -> Result<(), Failure> {
+pub(super) fn show(context: &Context, verb: &str, found: Mistakes) -> Result<(), Failure> {
     let Mistakes { since, until, transactions, omitted, wal_bytes, used_copy, notes } = found;
     for note in &notes {
         context.warning(note);
@@ -43,13 +39,8 @@ pub(super) fn show(context: &Context, verb: &str, extraction: &Extraction, found
             "{count} earlier drops and truncations are not listed; `--table` narrows the list"
         ));
     }
-    let mut options = format!("--database {}", shell_word(&extraction.database));
-    for table in &extraction.tables {
-        let _ = write!(options, " --table {}", shell_word(table));
-    }
-    options.extend(extraction.timeline.map(|timeline| format!(" --timeline {timeline}")));
     context.hint(msg!(
-        "To get the data from just before a transaction, run `quorate extract --before ID {options} --into NAME`."
+        "To get the data from just before a transaction, replace `--find` and `--since` with `--before ID`, and add `--output FILE` or `--into NAME`."
     ));
     Ok(())
 }

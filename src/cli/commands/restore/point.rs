@@ -17,7 +17,7 @@ use crate::cli::progress;
 /// Parses `--before`. The first three IDs belong to no transaction.
 pub(crate) fn transaction_id(text: &str) -> Result<u64, InvalidValue> {
     let xid = text.parse::<u64>().ok().filter(|xid| xid % (1 << 32) > 2);
-    xid.ok_or_else(|| InvalidValue(msg!("expected the ID of a transaction, as `quorate extract --find` lists it")))
+    xid.ok_or_else(|| InvalidValue(msg!("expected the ID of a transaction, as `extract --find` lists it")))
 }
 
 /// `unfinished` returns the targets of the work that the command could continue.
