@@ -9,13 +9,14 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
+from quorate_node.collation import catalog, rebuild
 from quorate_node.common.texts import Refusal
 from quorate_node.patroni import configuration
 from quorate_node.postgresql import side_copy
 from quorate_node.postgresql.installation import Installation
 from quorate_node.postgresql.privileges import as_postgres
 from quorate_node.postgresql.sql import Server
-from quorate_node.release import catalog, rebuild, rehearsal, standing, steps
+from quorate_node.release import rehearsal, standing, steps
 
 from .support import fast_directory, postgresql_programs
 

@@ -8,11 +8,11 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
+from quorate_node.collation import catalog
 from quorate_node.postgresql import side_copy
 from quorate_node.postgresql.installation import Installation
 from quorate_node.postgresql.privileges import as_postgres
 from quorate_node.postgresql.sql import Server
-from quorate_node.release import catalog
 from quorate_node.upgrade import checks, collations, instance, readiness
 from quorate_node.upgrade.layout import Layout
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import os
 
+from ..collation.rebuild import rebuild
 from ..postgresql import side_copy
 from ..restore.directories import tablespaces
 from ..upgrade import rehearsal
-from .rebuild import rebuild
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

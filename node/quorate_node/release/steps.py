@@ -6,13 +6,14 @@ import contextlib
 import json
 import os
 
+from ..collation import catalog, rebuild
 from ..common.files import write_durably
 from ..common.progress import Progress
 from ..patroni import configuration, edit
 from ..postgresql.installation import Installation
 from ..postgresql.privileges import as_postgres
 from ..postgresql.sql import Server
-from . import catalog, rebuild, rehearsal, standing
+from . import rehearsal, standing
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

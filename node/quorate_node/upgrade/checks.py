@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from typing import Any
 
+    from ..collation.catalog import Dependent
     from ..protocol import InstalledVersion
-    from ..release.catalog import Dependent
     from .layout import Layout
     from .records import Setup
 

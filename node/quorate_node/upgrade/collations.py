@@ -5,9 +5,9 @@ from __future__ import annotations
 import functools
 import json
 
+from ..collation import catalog, rebuild
 from ..postgresql import sql
 from ..postgresql.psql import SqlError
-from ..release import catalog, rebuild
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -1,0 +1,1 @@
+"""The objects that depend on collations, and the rebuild of their indexes."""
