@@ -36,6 +36,7 @@ const NAME_BYTES: usize = 63;
 #[command(after_help = details())]
 #[command(group = clap::ArgGroup::new("work").multiple(true).args(["time", "before", "find", "since", "latest", "from", "timeline", "node", "directory", "database", "table", "dependents", "output", "into", "show", "ignore"]))]
 #[command(group = clap::ArgGroup::new("source").multiple(true).required(true).args(["time", "before", "find", "latest", "from", "release", "cancel"]))]
+#[allow(clippy::struct_excessive_bools, reason = "clap needs one field for each option")]
 pub(crate) struct Extract {
     /// List the transactions that dropped, truncated or most changed the --table; without one, list all drops and truncations
     #[arg(long, requires = "since", conflicts_with_all = ["time", "before", "latest", "from", "dependents", "output", "into", "show"])]
