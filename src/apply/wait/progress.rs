@@ -74,21 +74,22 @@ mod tests {
     #[test]
     fn only_a_first_copy_a_start_or_new_wal_is_progress() {
         let mut progress = Progress::new();
-        for (state, progressed) in [
-            (found(true, false, None), true),
-            (found(true, false, None), true),
+        for ((copies, starts, replayed), progressed) in [
+            ((true, false, None), true),
+            ((true, false, None), true),
             // Patroni calls it stopped for a moment.
-            (found(false, false, None), false),
-            (found(false, true, None), true),
-            (found(false, false, Some(7)), false),
-            (found(false, false, Some(9)), true),
-            (found(false, false, Some(9)), false),
+            ((false, false, None), false),
+            ((false, true, None), true),
+            ((false, false, Some(7)), false),
+            ((false, false, Some(9)), true),
+            ((false, false, Some(9)), false),
             // It has crashed, and replays the same again.
-            (found(false, false, Some(8)), false),
-            (found(false, false, Some(9)), false),
+            ((false, false, Some(8)), false),
+            ((false, false, Some(9)), false),
             // The first copy failed.
-            (found(true, false, None), false),
+            ((true, false, None), false),
         ] {
+            let state = found(copies, starts, replayed);
             assert_eq!(progress.update(&state, |_| true), progressed, "{state:?}");
         }
         let mut rewound = found(false, false, None);
