@@ -7,7 +7,7 @@ import time
 import unittest
 from pathlib import Path
 
-from quorate_node.pgbackrest import replica, replica_choice, restore_command
+from quorate_node.pgbackrest import new_replica, replica, replica_choice, restore_command
 from quorate_node.pgbackrest.client import Backup, Info
 from quorate_node.pgbackrest.replica_choice import Declined, Source
 from quorate_node.postgresql import wal
@@ -76,12 +76,12 @@ class Choice(unittest.TestCase):
 
 class Supervision(unittest.TestCase):
     def test_a_command_with_progress_may_take_longer_than_the_limit(self):
-        self.assertEqual(replica.supervise(["sh", "-c", "sleep 0.5; exit 3"], lambda _: time.monotonic(), 0.1), 3)
+        self.assertEqual(new_replica.supervise(["sh", "-c", "sleep 0.5; exit 3"], lambda _: time.monotonic(), 0.1), 3)
 
     def test_a_stalled_command_is_stopped(self):
         pids = []
         with self.assertRaisesRegex(TimeoutError, "sleep made no progress"):
-            replica.supervise(["sleep", "60"], pids.append, 0.1)
+            new_replica.supervise(["sleep", "60"], pids.append, 0.1)
         with self.assertRaises(ProcessLookupError):
             os.kill(pids[0], 0)
 
@@ -90,7 +90,7 @@ class Supervision(unittest.TestCase):
             command = ["sh", "-c", f"{script}; echo finished; read -r line", "sh", str(Path(directory, "file"))]
             with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as shell:
                 self.assertEqual(shell.stdout.readline(), b"finished\n")
-                return replica.transferred_mebibytes(shell.pid)
+                return new_replica.transferred_mebibytes(shell.pid)
 
     def test_writes_are_progress(self):
         self.assertEqual(self.transferred_by('printf %3145728s x >"$1"'), 3)

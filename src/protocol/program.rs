@@ -118,6 +118,7 @@ const FILES: &[(&str, &str)] = files![
     "pgbackrest/client",
     "pgbackrest/gaps",
     "pgbackrest/mark_store",
+    "pgbackrest/new_replica",
     "pgbackrest/push",
     "pgbackrest/records",
     "pgbackrest/replica",

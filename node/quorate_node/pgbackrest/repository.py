@@ -14,7 +14,7 @@ import uuid
 from ..common.texts import Refusal
 from ..postgresql import sql
 from . import client as pgbackrest
-from . import replica
+from . import new_replica
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -73,7 +73,7 @@ def run_limited(site: Site, *arguments: str) -> None:
         pgbackrest.run(site, *arguments, seconds={"check": stall_limit, "expire": EXPIRY_LIMIT}.get(arguments[-1], RESPONSE_LIMIT))
         return
     with open(os.memfd_create("pgbackrest"), "w+", encoding="utf-8", errors="replace") as output:
-        code = replica.supervise(pgbackrest.command(site, *arguments), replica.transferred_mebibytes, stall_limit, output=output.fileno())
+        code = new_replica.supervise(pgbackrest.command(site, *arguments), new_replica.transferred_mebibytes, stall_limit, output=output.fileno())
         if code != 0:
             output.seek(0)
             raise pgbackrest.PgbackrestError(code, output.read())
