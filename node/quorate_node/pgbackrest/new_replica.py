@@ -91,15 +91,15 @@ class NewReplica:
         for location in self.source.tablespaces:
             os.makedirs(location, 0o700, exist_ok=True)
 
-    def replay(self, first_segment: str, target: int | None) -> None:
+    def replay(self, first_segment: str, target: int | None, **settings: object) -> None:
         """Replays the source's history up to an LSN, or until the data is consistent. After a failure, another method can follow."""
         history = self.source.history
         if history.timeline > 1:
             (self.directory / "pg_wal" / wal.history_name(history.timeline)).write_bytes(os.fsencode(history.text))
         self.create_locations()
         log(f"Replaying WAL up to {wal.format_lsn(target) if target else 'a consistent state'} on timeline {history.timeline}")
-        command = self.server(self.recovery_settings(first_segment, target))
-        code = supervise(command, lambda _: newest_position(self.directory / "pg_wal"), STALL_SECONDS, self.lock)
+        command = self.server({**self.recovery_settings(first_segment, target), **settings})
+        code = supervise(command, ReplayProgress(), STALL_SECONDS, self.lock)
         control = sql.control_data(self.site, str(self.directory))
         has_ended_backup = wal.parse_lsn(control["Backup start location"]) == 0
         is_consistent = control["Database cluster state"] == "shut down in recovery" and has_ended_backup
@@ -136,8 +136,7 @@ class NewReplica:
             "max_prepared_transactions": max(prepared, self.source.max_prepared_transactions),
             "shared_buffers": f"{min(os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') >> 24, 4096)}MB",
             "huge_pages": "off",
-            # Recycled segments would hide the progress.
-            "wal_recycle": "off",
+            "update_process_title": "on",
             "data_directory": self.directory,
             "hba_file": self.directory / "pg_hba.conf",
             "ident_file": self.directory / "pg_ident.conf",
@@ -180,8 +179,19 @@ def recovered_position(control: dict[str, str]) -> wal.Position:
     return wal.Position(int(control["Min recovery ending loc's timeline"]), wal.parse_lsn(control["Minimum recovery ending location"]))
 
 
-def newest_position(directory: Path) -> str:
-    return max((name[8:] for name in os.listdir(directory) if wal.SEGMENT.fullmatch(name)), default="")
+class ReplayProgress:
+    """Returns the position of the latest WAL segment that the startup process of a postmaster has named in its title."""
+
+    def __init__(self) -> None:
+        self.position = b""
+
+    def __call__(self, postmaster: int) -> bytes:
+        for pid in filter(str.isdigit, os.listdir("/proc")):
+            with contextlib.suppress(OSError):  # The process has exited.
+                if int(Path("/proc", pid, "stat").read_bytes().rpartition(b")")[2].split()[1]) == postmaster:
+                    positions = re.findall(rb" recovering [0-9A-F]{8}([0-9A-F]{16})", Path("/proc", pid, "cmdline").read_bytes())
+                    self.position = max([self.position, *positions])
+        return self.position
 
 
 def transferred_mebibytes(group: int) -> int:

@@ -46,19 +46,19 @@ class Source(NamedTuple):
         return wal.segment_number(segment, self.segment_bytes)
 
 
+def query(site: Site, connection: str, statement: str) -> str:
+    environment = {"PGCONNECT_TIMEOUT": "10", "PGOPTIONS": "-c search_path=pg_catalog"}
+    done = psql.attempt(site.program("psql"), environment, "-d", connection, "-c", statement, seconds=60, errors="surrogateescape")
+    return psql.output(done).removesuffix("\n")
+
+
 def query_source(site: Site, connection: str) -> Source:
     """Logs in as the replication role. Patroni passes the password file in the environment."""
-
-    def query(statement: str, options: str = "") -> str:
-        environment = {"PGCONNECT_TIMEOUT": "10", "PGOPTIONS": "-c search_path=pg_catalog"}
-        arguments = "-d", connection + options, "-c", statement
-        done = psql.attempt(site.program("psql"), environment, *arguments, seconds=60, errors="surrogateescape")
-        return psql.output(done).removesuffix("\n")
-
-    checkpoint, segment_bytes, wal_keep_size, prepared = query(SOURCE_QUERY).split("|")
-    locations = query("SELECT pg_tablespace_location(oid) FROM pg_tablespace").splitlines()
-    system_id, timeline, position, _ = query("IDENTIFY_SYSTEM", " replication=true").split("|")
-    history = query(f"TIMELINE_HISTORY {timeline}", " replication=true").partition("|")[2] if timeline != "1" else ""
+    replication = f"{connection} replication=true"
+    checkpoint, segment_bytes, wal_keep_size, prepared = query(site, connection, SOURCE_QUERY).split("|")
+    locations = query(site, connection, "SELECT pg_tablespace_location(oid) FROM pg_tablespace").splitlines()
+    system_id, timeline, position, _ = query(site, replication, "IDENTIFY_SYSTEM").split("|")
+    history = query(site, replication, f"TIMELINE_HISTORY {timeline}").partition("|")[2] if timeline != "1" else ""
     return Source(
         system_id=int(system_id),
         position=wal.Position(int(timeline), wal.parse_lsn(position)),

@@ -73,7 +73,8 @@ def run_limited(site: Site, *arguments: str) -> None:
         pgbackrest.run(site, *arguments, seconds={"check": stall_limit, "expire": EXPIRY_LIMIT}.get(arguments[-1], RESPONSE_LIMIT))
         return
     with open(os.memfd_create("pgbackrest"), "w+", encoding="utf-8", errors="replace") as output:
-        code = new_replica.supervise(pgbackrest.command(site, *arguments), new_replica.transferred_mebibytes, stall_limit, output=output.fileno())
+        command = pgbackrest.command(site, *arguments)
+        code = new_replica.supervise(command, new_replica.transferred_mebibytes, stall_limit, output=output.fileno())
         if code != 0:
             output.seek(0)
             raise pgbackrest.PgbackrestError(code, output.read())
