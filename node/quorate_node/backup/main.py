@@ -23,6 +23,7 @@ COMMANDS = {
     "incomplete": ("pgbackrest.chain", "run_incomplete"),
     "pgbackrest-push": ("pgbackrest.push", "run_push"),
     "replica": ("pgbackrest.replica", "run_replica"),
+    "rewind": ("restore.rewind", "run_rewind"),
     "rehearse": ("backup.rehearsal_schedule", "run_rehearse"),
     "discard-rehearsal": ("backup.rehearsal_schedule", "run_discard"),
 }
