@@ -36,3 +36,9 @@ fn extracted_tables_and_old_databases_can_be_loaded() {
 fn a_mistake_is_found_in_the_archive_and_left_out() {
     run("tests.long_find");
 }
+
+#[test]
+#[ignore = "takes minutes: `make test-full SHARD=offline`"]
+fn a_replica_keeps_its_files_after_a_restore() {
+    run("tests.long_rewind");
+}
