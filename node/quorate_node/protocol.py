@@ -1562,6 +1562,14 @@ class RestoreStepVerify(TypedDict):
     time: str
 
 
+class RestoreStepFlush(TypedDict):
+    kind: Literal["flush"]
+
+
+class RestoreStepAbortShutdown(TypedDict):
+    kind: Literal["abort_shutdown"]
+
+
 class RestoreStepHold(TypedDict):
     kind: Literal["hold"]
 
@@ -1604,6 +1612,10 @@ class RestoreStepForget(TypedDict):
     kind: Literal["forget"]
 
 
+class RestoreStepForgetUnlessRewound(TypedDict):
+    kind: Literal["forget_unless_rewound"]
+
+
 RestoreStep = Union[
     RestoreStepStatus,
     RestoreStepCheckReplaceable,
@@ -1615,6 +1627,8 @@ RestoreStep = Union[
     RestoreStepListSlots,
     RestoreStepRecordTest,
     RestoreStepVerify,
+    RestoreStepFlush,
+    RestoreStepAbortShutdown,
     RestoreStepHold,
     RestoreStepRelease,
     RestoreStepArchiveRemaining,
@@ -1625,6 +1639,7 @@ RestoreStep = Union[
     RestoreStepKeep,
     RestoreStepDiscard,
     RestoreStepForget,
+    RestoreStepForgetUnlessRewound,
 ]
 
 

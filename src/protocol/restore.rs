@@ -58,6 +58,10 @@ pub enum RestoreStep {
         /// The time of the copy.
         time: String,
     },
+    /// Writes the dirty buffers of a replica and of the copy to disk.
+    Flush,
+    /// Turns the shutdown of a replica into an immediate one.
+    AbortShutdown,
     /// Prevents Patroni from starting.
     Hold,
     /// Allows Patroni to start again.
@@ -83,6 +87,8 @@ pub enum RestoreStep {
     Discard,
     /// Deletes the copy and the previous data.
     Forget,
+    /// On a replica, deletes the previous data, unless the installed script `/etc/patroni/copy` would rewind it.
+    ForgetUnlessRewound,
 }
 
 /// The options from which a recovery target was computed. They could mean another one later, so unfinished work keeps them.

@@ -128,7 +128,9 @@ impl World {
             }
         };
         let moves_data = matches!(step, RestoreStep::TakeData | RestoreStep::Empty | RestoreStep::Swap);
-        if (moves_data || step == RestoreStep::Forget) && command.fence.is_none() {
+        if (moves_data || matches!(step, RestoreStep::Forget | RestoreStep::ForgetUnlessRewound))
+            && command.fence.is_none()
+        {
             self.violation(format!("{step:?} without the cluster lock"));
         }
         if moves_data && self.restores.values().any(|node| !node.is_stopped) {
@@ -179,7 +181,7 @@ impl RestoreNode {
             }
             RestoreStep::Keep => self.copy.as_mut()?.is_released = true,
             RestoreStep::Discard => self.copy = None,
-            RestoreStep::Forget => (self.copy, self.previous) = (None, None),
+            RestoreStep::Forget | RestoreStep::ForgetUnlessRewound => (self.copy, self.previous) = (None, None),
             _ => {}
         }
         Some(Value::Null)

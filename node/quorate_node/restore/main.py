@@ -41,7 +41,11 @@ LOCK_SECONDS = 30
 # It exists with postgresql.wal_dir.
 STORAGE_SCRIPT = "/etc/patroni/storage"
 # Its arguments after each step. Without one, it sets the WAL of a renamed data directory aside, so that `forget` deletes it.
-STORAGE_ARGUMENTS: dict[str, list[str]] = {"empty": [], "swap": ["restored"], "keep": ["clean"], "discard": ["clean"], "forget": ["clean"]}
+STORAGE_ARGUMENTS: dict[str, list[str]] = {
+    "empty": [],
+    "swap": ["restored"],
+    **{step: ["clean"] for step in ("keep", "discard", "forget", "forget_unless_rewound")},
+}
 
 # The error of the last rehearsal that an operator started and that failed. `quorate verify` reports it until a later one covers it.
 REHEARSAL_FAILURE = "rehearsal-failure"
@@ -132,7 +136,12 @@ def perform(site: Site, step: RestoreStep) -> object:
         return None
     if step["kind"] == "record_test":
         return as_postgres(lambda: steps.record_test(site, step["coverage"]))
-    unlocked = {"check_replaceable": steps.check_replaceable, "check_no_backup": steps.check_no_backup}
+    unlocked = {
+        "check_replaceable": steps.check_replaceable,
+        "check_no_backup": steps.check_no_backup,
+        "flush": steps.flush,
+        "abort_shutdown": steps.abort_shutdown,
+    }
     if step["kind"] in unlocked:
         return as_postgres(lambda: unlocked[step["kind"]](site))
     if os.path.lexists(f"/run/systemd/units/invocation:{REHEARSAL_UNIT}"):
@@ -173,6 +182,7 @@ def perform_locked(site: Site, step: RestoreStep) -> object:
         "keep": steps.keep,
         "discard": recovery.discard,
         "forget": steps.forget,
+        "forget_unless_rewound": steps.forget_unless_rewound,
     }
     return as_postgres(lambda: functions[step["kind"]](site))
 

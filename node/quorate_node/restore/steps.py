@@ -7,6 +7,8 @@ import fcntl
 import glob
 import json
 import os
+import signal
+import subprocess
 import sys
 import time
 
@@ -14,7 +16,8 @@ from ..common.texts import Refusal, notice
 from ..pgbackrest import client as pgbackrest
 from ..pgbackrest import gaps, rescue
 from ..pgbackrest.records import Records
-from ..postgresql import wal
+from ..postgresql import side_copy, wal
+from ..postgresql.psql import SqlError
 from ..postgresql.sql import Server, control_data
 from . import damage, planning, recovery, slots
 from .directories import Directories, ensure_replaceable, remove_file, remove_recovery_files, tablespaces
@@ -45,10 +48,16 @@ FROM json_to_recordset(:'restores') AS (abandoned_timeline int, performed float8
 DELETE FROM quorate.backup WHERE kind IN ('full', 'incr', 'began', 'running', 'failed', 'failures');
 """
 
+COPY_SCRIPT = "/etc/patroni/copy"
+
 BACKUP_WAIT_SECONDS = 10
 
 # The shutdown checkpoint can take longer than systemd waits for Patroni.
 SHUTDOWN_SECONDS = 300
+# How long Patroni may take to request a shutdown.
+STOP_REQUEST_SECONDS = 10
+# A replica whose disk hangs must not hold up the restore.
+FLUSH_SECONDS = 600
 
 
 def status(site: Site, is_held: bool) -> RestoreState:
@@ -123,6 +132,32 @@ def checkpoint(site: Site) -> None:
     """Shortens the shutdown of the leader."""
     if Server(site).is_in_recovery() is False:
         Server(site).execute("CHECKPOINT")
+
+
+def flush(site: Site) -> None:
+    """Shortens the shutdown of a replica and the promotion of the copy. Both also work without it, so errors are ignored."""
+    directories = Directories(site.data)
+    if Server(site).is_in_recovery():
+        with contextlib.suppress(SqlError):
+            Server(site, seconds=FLUSH_SECONDS).execute("CHECKPOINT")
+    if (plan := directories.plan()) and TemporaryServer(site).is_running():
+        with contextlib.suppress(SqlError):
+            TemporaryServer(site).execute("CHECKPOINT")
+        # A restartpoint is skipped if no checkpoint was replayed since the last one.
+        subprocess.run(["sync", "--file-system", directories.copy, *plan["locations"]], capture_output=True)
+
+
+def abort_shutdown(site: Site) -> None:
+    """Keeps a standby from writing its dirty buffers. It has flushed its WAL, so its next start recovers them."""
+    deadline = time.monotonic() + STOP_REQUEST_SECONDS
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        while os.path.exists(f"{site.data}/standby.signal") and side_copy.is_running(site.data) and time.monotonic() < deadline:
+            with open(f"{site.data}/postmaster.pid", encoding="utf-8") as file:
+                lines = [line.strip() for line in file]
+            # Patroni would start the server again if it had not requested the shutdown.
+            if "stopping" in lines:
+                return os.kill(int(lines[0]), signal.SIGQUIT)
+            time.sleep(0.05)
 
 
 def record_test(site: Site, coverage: str) -> None:
@@ -308,3 +343,10 @@ def keep(site: Site) -> None:
 def forget(site: Site) -> None:
     recovery.discard(site)
     Directories(site.data).delete_previous_data()
+
+
+def forget_unless_rewound(site: Site) -> None:
+    """The script can be from an earlier release, or from the user's own template."""
+    with open(COPY_SCRIPT, "rb") as script:
+        if b"quorate-backup rewind " not in script.read():
+            forget(site)

@@ -1,5 +1,6 @@
 //! Replaces the data of all nodes with the copy that was restored next to the leader's data directory.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -41,7 +42,8 @@ systemd-run --quiet --collect /bin/sh -c \
 pub(super) const STARTING: Phrase = phrase!("starting Patroni");
 pub(super) const STOPPING: Phrase = phrase!("stopping Patroni");
 
-/// Checks the copy again, because another restore may have run since it was made. No service is stopped yet.
+/// Checks the copy again, because another restore may have run since it was made. It also writes the dirty buffers of all servers, which
+/// would otherwise prolong the outage. No service is stopped yet.
 pub(super) struct VerifyCopy;
 
 impl Stage<Restore> for VerifyCopy {
@@ -51,6 +53,11 @@ impl Stage<Restore> for VerifyCopy {
     async fn run(&self, restore: &mut Restore, session: &Session<'_>) -> Result<(), BackupError> {
         perform(session, databases(session), CHECKING_DATA, &RestoreStep::CheckReplaceable).await?;
         let (leader, verify) = (leader(restore, session)?, RestoreStep::Verify { time: restore.copy()?.time.clone() });
+        if !restore.is_in_place() {
+            // A replica can write its buffers only when it has replayed a checkpoint.
+            sql::checkpoint(&session.run()?, &leader.name).await?;
+            perform(session, databases(session), phrase!("writing dirty buffers to disk"), &RestoreStep::Flush).await?;
+        }
         restore.verified =
             Some(query(session, leader, phrase!("checking the new data and WAL archiving"), &verify).await?);
         if !restore.is_in_place() {
@@ -66,14 +73,30 @@ pub(super) struct StopCluster;
 impl Stage<Restore> for StopCluster {
     const NAME: &'static str = "stop-cluster";
 
-    async fn run(&self, _: &mut Restore, session: &Session<'_>) -> Result<(), BackupError> {
+    async fn run(&self, restore: &mut Restore, session: &Session<'_>) -> Result<(), BackupError> {
         let (title, unit) =
             (msg!("scheduling a start of Patroni in case this run is interrupted"), ComponentName::Patroni.unit());
         let command = Command::new("afterwards", title, START_AFTERWARDS).args([unit.as_str(), CONFIGURATION]);
         for scheduled in join_all(databases(session).map(|host| step(session.events, host, command.clone()))).await {
             scheduled?;
         }
-        control_patroni(session.events, databases(session), STOPPING, UnitAction::Stop).await
+        let (leader, replicas) = (leader(restore, session)?, replicas(restore, session)?);
+        let stop = async |host| control_patroni(session.events, [host], STOPPING, UnitAction::Stop).await;
+        let stopping = RefCell::new(replicas.clone());
+        let stop_replicas = join_all(replicas.iter().map(async |host| {
+            let stopped = stop(host).await;
+            stopping.borrow_mut().retain(|other| other.name != host.name);
+            stopped
+        }));
+        let stop_leader = async {
+            stop(leader).await?;
+            // The outage does not wait for the dirty buffers of a replica. After a failure here, its shutdown merely takes longer.
+            let title = phrase!("requesting an immediate shutdown of the replica");
+            let _ = perform(session, stopping.take(), title, &RestoreStep::AbortShutdown).await;
+            Ok(())
+        };
+        let (leader, replicas) = tokio::join!(Box::pin(stop_leader), stop_replicas);
+        replicas.into_iter().chain([leader]).collect()
     }
 
     /// Until the leader's directories are swapped, this brings the previous data back. A restore in place keeps Patroni stopped.
@@ -164,7 +187,7 @@ impl Stage<Restore> for StartLeader {
     }
 }
 
-/// Starts the replicas. Each copies the whole database, and may lack the free space for two copies.
+/// Starts the replicas. Each rewinds its previous data, or deletes it and copies the whole database (`/etc/patroni/copy`).
 pub(super) struct StartReplicas;
 
 impl Stage<Restore> for StartReplicas {
@@ -172,8 +195,8 @@ impl Stage<Restore> for StartReplicas {
     const KIND: StageKind = StageKind::Closing;
 
     async fn run(&self, restore: &mut Restore, session: &Session<'_>) -> Result<(), BackupError> {
-        let (run, title) = (session.run()?, phrase!("deleting the replica's previous data"));
-        perform(session, replicas(restore, session)?, title, &RestoreStep::Forget).await?;
+        let (run, title) = (session.run()?, phrase!("checking whether the replica can reuse its data"));
+        perform(session, replicas(restore, session)?, title, &RestoreStep::ForgetUnlessRewound).await?;
         control_patroni(session.events, replicas(restore, session)?, STARTING, UnitAction::Start).await?;
         health::wait_for(&run, patroni::all_well(24 * 3600), ComponentName::Patroni.as_str()).await?;
         extensions::create_after_restore(&run).await;

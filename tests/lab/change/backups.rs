@@ -89,7 +89,8 @@ impl Mistake {
 pub(crate) fn rows_come_back(stage: &mut Stage) {
     first_backup(stage);
     let _pause = stage.safety().pause();
-    let log = self_test::scenario(&stage.written("inventory"), async |scenario| scenario.restore().await);
+    let restore = || self_test::scenario(&stage.written("inventory"), async |scenario| scenario.restore().await);
+    let log = super::restores::rewinding(stage.lab(), 2, restore);
     assert!(!log.contains("(exit code 11)"), "the restore ended with a warning:\n{log}");
 }
 

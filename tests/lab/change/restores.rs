@@ -8,7 +8,7 @@ use super::backups::with_backups;
 use super::kills::killed_when;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use crate::harness::{Run, until};
+use crate::harness::{Lab, Run, until};
 use crate::past::{Part, Past, SLOT};
 use crate::topology::storage::MOUNT;
 
@@ -30,7 +30,7 @@ pub(crate) fn with_a_past(stage: &mut Stage) {
     past.compare(stage, &pause, 2, &[]);
     let time = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
     stage.sql_in("lab", stage.leader(), "DROP TABLE past.elsewhere, past.words").expect("a leader");
-    let run = stage.run(&["restore", "--time", &time, "--yes"]).exits(11);
+    let run = rewinding(stage.lab(), 2, || stage.run(&["restore", "--time", &time, "--yes"]).exits(11));
     let said = run.err.split_whitespace().collect::<Vec<_>>().join(" ");
     for loss in [SLOT, "since the recovery target: lab.outside", "unlogged tables are empty"] {
         assert!(said.contains(loss), "{loss}: {said}");
@@ -54,6 +54,26 @@ pub(crate) fn with_a_past(stage: &mut Stage) {
     past.compare(stage, &pause, 2, &[Part::UnloggedTable]);
     past.drop_subscription(stage);
     stage.run(&["restore", "--forget", "--yes"]).exits(0);
+    let leader = stage.leader();
+    for replica in NODES.into_iter().filter(|node| *node != leader) {
+        let verify = "systemctl stop patroni && /usr/lib/postgresql/17/bin/pg_checksums /var/lib/postgresql/17/lab";
+        stage.root(replica, &format!("{verify} && systemctl start patroni"));
+        stage.wait_until_healthy();
+    }
+}
+
+/// Runs a restore, after which `count` replicas must have kept their files.
+#[track_caller]
+pub(crate) fn rewinding<T>(lab: &Lab, count: usize, restore: impl FnOnce() -> T) -> T {
+    let log = || {
+        let lines = "journalctl -u patroni -o cat | grep -E 'from before the restore|^pg_rewind' || true";
+        lab.pids().keys().map(|node| lab.root(node, lines).out).collect::<String>()
+    };
+    let rewinds = |log: &str| log.matches("Created the replica from the data from before the restore").count();
+    let before = rewinds(&log());
+    let (result, log) = (restore(), log());
+    assert_eq!(rewinds(&log) - before, count, "{log}");
+    result
 }
 
 /// Two restores, of which the second is taken back. Between the backup and the moments, the cluster allowed more connections than before and after.
@@ -86,7 +106,7 @@ pub(crate) fn two_restores(stage: &mut Stage) {
     stage.root(stage.leader(), "pkill -CONT -x pgbackrest");
     assert!(backup.wait().expect("it ends").success());
 
-    stage.run(&restore).exits(0);
+    rewinding(stage.lab(), 2, || stage.run(&restore).exits(0));
     assert_eq!(steps(stage).as_deref(), Some("1"));
     stage.run(&["restore", "--forget", "--yes"]).exits(0);
     stage.sql_in("lab", stage.leader(), "INSERT INTO steps VALUES (2), (3)").expect("a leader");

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::cluster::Cluster;
 use super::{DEFAULT, ETCD};
+use crate::change::restores::rewinding;
 use crate::harness::until;
 
 pub(crate) const MOUNT: &str = "for disk in wal fast; do mkdir -p /srv/$disk /srv/disks/$disk && \
@@ -68,15 +69,19 @@ pub(crate) fn run() {
         let leader = cluster.leader();
         let target = cluster.lab.root(&leader, "date -u +%FT%T.%6NZ").exits(0).out;
         cluster.sql(&leader, "DELETE FROM stored WHERE n > 10").exits(0);
-        cluster.run(&["restore", "--time", target.trim(), "--yes"]).exits(0);
+        let replicas = cluster.with_role("postgresql").len() - 1;
+        let restore = |options: &[&str]| {
+            rewinding(&cluster.lab, replicas, || cluster.run(&[&["restore", "--yes"], options].concat()).exits(0))
+        };
+        restore(&["--time", target.trim()]);
         assert_stored(cluster, "100");
         // A restore starts a backup, and this command waits for its end.
         cluster.run(&["backup", "now"]).exits(0);
-        cluster.run(&["restore", "--undo", "--yes"]).exits(0);
+        restore(&["--undo"]);
         assert_stored(cluster, "10");
         cluster.run(&["restore", "--forget", "--yes"]).exits(0);
         cluster.run(&["backup", "now"]).exits(0);
-        cluster.run(&["restore", "--latest", "--in-place", "--yes"]).exits(0);
+        restore(&["--latest", "--in-place"]);
         assert_stored(cluster, "10");
         for node in cluster.with_role("postgresql") {
             assert_eq!(cluster.lab.root(&node, "ls /srv/wal").out.trim(), "pg_wal", "{node}");

@@ -1,6 +1,7 @@
 //! Restores of a cluster with tablespaces.
 
 use super::{expect_everywhere, expect_no_leftovers, now, repository, sql};
+use crate::change::restores::rewinding;
 use crate::change::stage::{NODES, Stage};
 
 const ROOT: &str = "/var/lib/postgresql/spaces";
@@ -47,10 +48,10 @@ pub(crate) fn run(stage: &mut Stage) {
         assert_eq!(stage.root(stage.leader(), &files), before, "the rehearsal changed the live tablespaces");
     }
 
-    stage.run(&["restore", "--time", &time, "--yes"]).exits(0);
+    rewinding(stage.lab(), 2, || stage.run(&["restore", "--time", &time, "--yes"]).exits(0));
     expect_everywhere(stage, COUNTS, restored);
     expect_everywhere(stage, LOCATIONS, &locations(&[early, late]));
-    stage.run(&["restore", "--undo", "--yes"]).exits(0);
+    rewinding(stage.lab(), 2, || stage.run(&["restore", "--undo", "--yes"]).exits(0));
     expect_everywhere(stage, COUNTS, current);
     expect_everywhere(stage, "SELECT count(*) FROM newest", "1000");
     expect_everywhere(stage, LOCATIONS, &locations(&SPACES));
