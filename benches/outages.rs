@@ -2,6 +2,8 @@
 //!
 //! They are compiled with the lab tests, whose scenarios and safety checks they use. No figure makes them fail.
 
+mod at_size;
+
 use serde_json::{Value, json};
 
 use crate::base::Base;

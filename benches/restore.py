@@ -1,8 +1,9 @@
-"""The helpers of restore.sh and outages.rs.
+"""The helpers of restore.sh, outages.rs and at_size.rs.
 
     restore.py segments DIRECTORY FIRST END   creates empty archived segments with the numbers from FIRST to END
     restore.py watch PID COMMAND...           runs a restore, and prints its times (ms) and peak memory (KiB); PID is the host's init
     restore.py memory PID COMMAND...          runs any job, and prints the peak memory of quorate and of the job's largest processes
+    restore.py peaks PID,PID... COMMAND...    runs any command, and prints the peak memory of quorate and of the node program on these hosts
 """
 
 from __future__ import annotations
@@ -78,10 +79,28 @@ def memory(root: Path, command: list[str]) -> None:
     print(", ".join(f"{name} {peak} KiB" for name, peak in sorted(peaks.items()) if name.startswith(("quorate", "python", "pg"))))
 
 
+def peaks(roots: list[Path], command: list[str]) -> None:
+    """The kernel keeps each process's peak, so a few samples per second suffice."""
+    quorate = node = 0
+    with subprocess.Popen(command, stdout=sys.stderr) as process:
+        while process.poll() is None:
+            quorate = max(quorate, peak_memory(Path(f"/proc/{process.pid}")))
+            for path in (path for root in roots for path in (root / "proc").iterdir() if path.name.isdigit()):
+                if read(path / "comm").startswith(("python", "quorate")):
+                    node = max(node, peak_memory(path))
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(0.25)
+    if process.returncode != 0:
+        sys.exit(f"exit code {process.returncode}")
+    print(f"quorate {quorate >> 10} MiB, node program {node >> 10} MiB")
+
+
 if __name__ == "__main__":
     if sys.argv[1] == "segments":
         create_segments(Path(sys.argv[2]), int(sys.argv[3]), int(sys.argv[4]))
     elif sys.argv[1] == "memory":
         memory(Path(f"/proc/{sys.argv[2]}/root"), sys.argv[3:])
+    elif sys.argv[1] == "peaks":
+        peaks([Path(f"/proc/{pid}/root") for pid in sys.argv[2].split(",")], sys.argv[3:])
     else:
         watch(Path(f"/proc/{sys.argv[2]}/root"), sys.argv[3:])
