@@ -235,6 +235,21 @@ class Rewind(ScratchCluster):
         self.assertLess(b"0" * 16, before)
         self.assertLess(before, progress(postmaster))
 
+    def test_a_slow_fetch_counts_as_progress(self):
+        self.stop_replica("fast")
+        with open(f"{self.replica.data}/postgresql.auto.conf", "a") as file:
+            file.write("restore_command = 'case %f in *.history) ;; *) sleep 60 ;; esac; exit 1'\n")
+        self.execute("pg_ctl", "-D", self.replica.data, "-l", f"{self.home}/log", "-o", f"-k {self.home}", "--no-wait", "start")
+        path, deadline = Path(self.replica.data, "postmaster.pid"), time.monotonic() + 30
+        while not (path.exists() and path.read_text() and ReplayProgress()(int(path.read_text().split()[0]))):
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.05)
+
+    def test_a_prepared_transaction_has_an_outcome(self):
+        line = "rmgr: Transaction len (rec/tot): 178/178, tx:        735, lsn: 0/1, prev 0/0, desc: PREPARE gid one: 2027-01-01"
+        with mock.patch.object(divergence, "records", lambda *_: iter([line])):
+            self.assertEqual(divergence.oldest_outcome(self.replica, "", 0, 1), 735)
+
     def test_a_gap_in_the_abandoned_wal_leaves_no_files(self):
         target = now()
         self.forget_wal()

@@ -189,7 +189,8 @@ class ReplayProgress:
         for pid in filter(str.isdigit, os.listdir("/proc")):
             with contextlib.suppress(OSError):  # The process has exited.
                 if int(Path("/proc", pid, "stat").read_bytes().rpartition(b")")[2].split()[1]) == postmaster:
-                    positions = re.findall(rb" recovering [0-9A-F]{8}([0-9A-F]{16})", Path("/proc", pid, "cmdline").read_bytes())
+                    title = Path("/proc", pid, "cmdline").read_bytes()
+                    positions = re.findall(rb" (?:recovering|waiting for) [0-9A-F]{8}([0-9A-F]{16})", title)
                     self.position = max([self.position, *positions])
         return self.position
 

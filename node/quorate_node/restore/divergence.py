@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 TRUNCATION = re.compile(r"desc: TRUNCATE (\S+) to ([0-9]+) blocks flags ([0-9]+)$")
 # The flag of a truncation that includes the table's own file.
 TRUNCATES_TABLE = 1
-# The commit of a transaction, or the end of a prepared one, which the other history can still commit.
-OUTCOME = re.compile(r"tx: +([0-9]+), .*?desc: COMMIT |desc: (?:COMMIT|ABORT)_PREPARED ([0-9]+):")
+# A prepared transaction can still commit in either history.
+OUTCOME = re.compile(r"tx: +([0-9]+), .*?desc: (?:COMMIT|PREPARE) |desc: (?:COMMIT|ABORT)_PREPARED ([0-9]+):")
 CHECKPOINT = re.compile(r"desc: CHECKPOINT_(?:ONLINE|SHUTDOWN) .*?; xid [0-9]+:([0-9]+);")
 DATABASE_COPY = re.compile(r"desc: CREATE\w* (?:copy dir [0-9/]+ to|create dir) [0-9]+/([0-9]+)$")
 

@@ -69,7 +69,6 @@ class Rewind(NewReplica):
                 self.check(Directories(self.site.data).previous)
                 stack.enter_context(self.building())
                 self.take(Directories(self.site.data).previous)
-            stack.enter_context(side_copy.guarded(str(self.directory), filter(None, [self.wal_directory, *self.locations])))
             connection = self.connection_as(login)
             if self.control()[STATE] == ABORTED:
                 self.make_consistent()
@@ -77,7 +76,8 @@ class Rewind(NewReplica):
             history = self.history(str(self.directory), position.timeline)
             common = divergence.last_common_lsn(history, position, self.source.history)
             if common < position.lsn:
-                self.rewind(connection, history, common, position.lsn)
+                with side_copy.guarded(str(self.directory), filter(None, [self.wal_directory])):
+                    self.rewind(connection, history, common, position.lsn)
             else:
                 self.catch_up(connection)
 
@@ -135,9 +135,9 @@ class Rewind(NewReplica):
             raise Declined(f"{directory} already exists")
         position = recovered_position(control)
         common = divergence.last_common_lsn(self.history(previous, position.timeline), position, source.history)
-        # One process reads this WAL, or replays it. It stays in pg_wal meanwhile.
+        # One process reads this WAL, or replays it. During a rewind, it stays in pg_wal.
         wal_bytes = position.lsn - common + source.position.lsn - common
-        if wal_bytes > side_copy.spare_bytes(f"{previous}/pg_wal"):
+        if common < position.lsn and wal_bytes > side_copy.spare_bytes(f"{previous}/pg_wal"):
             raise Declined(f"the disk has no space for the {wal_bytes >> 20} MiB of WAL since the two histories diverged")
         directories = [f"{previous}/base", *(path for paths in files for path in paths)]
         if wal_bytes > replica_choice.MINIMUM_SIZE and wal_bytes > sum(map(space.size, directories)):
