@@ -14,6 +14,7 @@ from pathlib import Path
 from unittest import mock
 
 from quorate_node.pgbackrest import client as pgbackrest
+from quorate_node.pgbackrest import new_replica, replica_choice
 from quorate_node.pgbackrest.new_replica import ReplayProgress
 from quorate_node.pgbackrest.site import Site
 from quorate_node.postgresql.privileges import as_postgres
@@ -168,6 +169,15 @@ class Rewind(ScratchCluster):
         self.sql("TRUNCATE public.small")
         self.restore(target, is_current=False)
         self.assertNotIn("pg_rewind", self.rejoin())
+
+    def test_a_source_that_is_promoted_after_the_first_query(self):
+        self.restore(now())
+        before = as_postgres(lambda: replica_choice.query_source(self.replica, self.connection))
+        self.fail_over()
+        answers, query = [before], replica_choice.query_source
+        with mock.patch.object(replica_choice, "query_source", lambda *arguments: answers.pop() if answers else query(*arguments)):
+            with mock.patch.object(new_replica, "STALL_SECONDS", 30):
+                self.rejoin()
 
     def test_a_table_that_was_truncated_and_has_empty_pages_again(self):
         target = now()

@@ -39,6 +39,8 @@ STOPPED, ABORTED = "shut down in recovery", "in archive recovery"
 
 # The number of WAL segments that are fetched at the same time.
 FETCHERS = 4
+# A source that is still a standby after this time is a replica, or the leader of a standby site.
+PROMOTION_SECONDS = 20
 # The highest value of wal_keep_size.
 KEEP_ALL_WAL = (1 << 31) - 1
 
@@ -63,6 +65,7 @@ def run_rewind(site: Site, _: Settings, arguments: list[str]) -> int:
 class Rewind(NewReplica):
     def create(self, login: dict[str, str]) -> None:
         """`login` is the role for pg_rewind."""
+        self.await_promotion()
         self.await_checkpoint()
         with contextlib.ExitStack() as stack:
             with locked(self.site):
@@ -102,6 +105,15 @@ class Rewind(NewReplica):
     def history(data: str, timeline: int) -> wal.History:
         return wal.History(timeline, os.fsdecode(Path(data, "pg_wal", wal.history_name(timeline)).read_bytes()) if timeline > 1 else "")
 
+    def await_promotion(self) -> None:
+        """Patroni takes the leader lock before it promotes, so the source can still be on its previous timeline."""
+        deadline = time.monotonic() + PROMOTION_SECONDS
+        while self.query(self.connection, "SELECT pg_is_in_recovery()") == "t":
+            if time.monotonic() > deadline:
+                raise Declined("the source is not the leader")
+            time.sleep(0.2)
+        self.source = replica_choice.query_source(self.site, self.connection)
+
     def await_checkpoint(self) -> None:
         """pg_rewind takes the source's timeline from its latest checkpoint. Patroni requests one right after a promotion."""
         deadline = time.monotonic() + STALL_SECONDS
@@ -126,8 +138,6 @@ class Rewind(NewReplica):
             raise Declined("it belongs to another cluster")
         if (control["Data page checksum version"] != "0") != (self.query(self.connection, "SHOW data_checksums") == "on"):
             raise Declined("data checksums were enabled or disabled since the recovery target")
-        if self.query(self.connection, "SELECT pg_is_in_recovery()") == "t":
-            raise Declined("the source is not the leader")
         for directory in filter(None, [self.site.data, self.wal_directory]):
             if os.path.isdir(directory) and os.listdir(directory):
                 raise Declined(f"{directory} is not empty")
