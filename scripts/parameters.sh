@@ -32,7 +32,7 @@ for bin; do
     fi
     # What is `internal` can be read and not set.
     echo "COPY (SELECT lower(name), CASE context WHEN 'internal' THEN context ELSE vartype END, unit, min_val, max_val, array_to_string(enumvals, ',')," \
-        "CASE WHEN context IN ('internal', 'postmaster', 'sighup') THEN 'server' ELSE 'session' END" \
+        "CASE WHEN context = 'postmaster' THEN 'start' WHEN context IN ('internal', 'sighup') THEN 'server' ELSE 'session' END" \
         "FROM pg_settings WHERE name !~ '[.]') TO '$work/$major.settings' (NULL '');" | server >/dev/null 2>&1
     awk -F '\t' -v OFS='\t' -v major="$major" '
         # A server that was built without these libraries does not list their words.
@@ -48,7 +48,7 @@ if [ "$verb" = answers ]; then
     awk -v OFS='\t' 'NR == FNR { majors[$1] = majors[$1] " " $2; next } { print $0, substr(majors[FNR], 2) }' "$work/taken" "$work/asked"
     exit
 fi
-echo "# Made by scripts/parameters.sh from PostgreSQL itself: name, first and last major version, who can have a value of its own, type; then the words, or unit, least and most."
+echo "# Made by scripts/parameters.sh from PostgreSQL itself: name, first and last major version, when a value is read (start, server or session), type; then the words, or unit, least and most."
 # One row for all versions that agree.
 sort -t '	' -k 2,2 -k 1,1n "$work/rows" | awk -F '\t' -v OFS='\t' '
     function finish() { if (name != "") print name, first, last, rest }

@@ -12,6 +12,19 @@ pub const SIZES: Units = &[("TB", 1 << 40), ("GB", 1 << 30), ("MB", 1 << 20), ("
 pub const DURATIONS: Units =
     &[("d", 86_400_000_000), ("h", 3_600_000_000), ("min", 60_000_000), ("s", 1_000_000), ("ms", 1000), ("us", 1)];
 
+/// What `pg_settings` says about a parameter, apart from its value.
+#[derive(Debug, Clone, Copy)]
+pub struct ParameterDefinition {
+    /// The name in lower case.
+    pub name: &'static str,
+    /// The type, such as `integer`.
+    pub kind: &'static str,
+    /// The unit of a number without one.
+    pub unit: &'static str,
+    /// Whether only a start of the server reads a new value.
+    pub needs_restart: bool,
+}
+
 impl ParameterValue {
     /// Returns the whole number that it is, if it has no unit.
     pub fn whole(&self) -> Option<i64> {

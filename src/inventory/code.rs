@@ -126,8 +126,8 @@ codes! {
         phrase!("Clients connect through a VIP (`vip: ADDRESS`), through your own load balancer (`balancer: HOST`), or with a connection string that lists all proxies (`vip: none`). Choose one of the three.");
     SINGLE_ENTRY = 315, phrase!("all client connections depend on one node"),
         phrase!("If the only proxy or the only node that can hold the VIP fails, clients cannot connect although the database is running. Give these roles to at least two nodes. A load balancer on a node has the same risk. This is a warning.");
-    NO_EFFECT = 316, phrase!("the key has no effect in this topology"),
-        phrase!("A node's `tags` and `parameters` require the role `postgresql`, and its `interface` requires the role `keepalived`. The section `keepalived` and `timings.advert_interval` require a VIP. quorate ignores the key. This is a warning.");
+    NO_EFFECT = 316, phrase!("the key has no effect in this inventory"),
+        phrase!("quorate ignores the key because of the node's roles or another key. For example, `tags` require the role `postgresql`, the section `keepalived` requires a VIP, and `version` does not apply to `install: package`. This is a warning.");
     ADDRESS_FAMILY = 317, phrase!("the cluster mixes IPv4 and IPv6"),
         phrase!("All nodes and the VIP must have the same address family. The IP addresses in the inventory determine the family. If it has only DNS names, the cluster uses IPv4 if every name has an IPv4 address, and IPv6 otherwise. A load balancer and the `allow_from` lists may use either family.");
     SITES = 318, phrase!("the inventories of the two sites do not fit together"),

@@ -76,6 +76,13 @@ impl Diagnostic {
         self
     }
 
+    /// Puts a specific hint before the general one.
+    pub(super) fn suggest(&mut self, hint: Option<Message>) {
+        if hint.is_some() && self.hidden.is_none() {
+            self.help = Some(Message::sentences(hint.into_iter().chain(self.help.take())));
+        }
+    }
+
     /// Keeps what stands at the primary place out of the rendered text.
     pub(super) fn hide(self) -> Self {
         let span = self.primary.span;

@@ -53,6 +53,7 @@ pub use loader::{
     read_sudo_password, read_text, resolve, with_new_secrets,
 };
 pub use render::Line;
+pub use rules::parameter_definitions;
 pub use schema::{Host, document, json_schema, reference};
 pub use secret_error::SecretError;
 pub use secrets_change::{complete_rotation_hint, keys_to_add, keys_to_rotate};

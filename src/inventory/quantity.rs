@@ -13,7 +13,7 @@ pub(super) struct Wrong {
 }
 
 /// Microseconds, which durations are counted in.
-const SECOND: i64 = 1_000_000;
+pub(super) const SECOND: i64 = 1_000_000;
 
 /// A number as a fraction: `1.5` is 15 and 10.
 type Decimal = (i64, i64);

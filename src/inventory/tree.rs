@@ -308,6 +308,14 @@ impl Reader<'_> {
         if let Some(anchored) = self.anchored.as_mut().filter(|_| anchor != 0) {
             anchored.insert(anchor, value.clone());
         }
+        if let [.., (Frame::List(..), _), (Frame::Map(OpenMap { key: Some(Key::Named(key, span)), seen, .. }), _)] =
+            &self.stack[..]
+            && let Some(first) = seen.get(key).filter(|first| first.column == span.column)
+        {
+            let help =
+                msg!("To begin another list item, write `- ` before this key. Otherwise, delete one of the two keys.");
+            return Err(Box::new(duplicate(key, *span, *first).help(help)));
+        }
         match self.stack.last_mut() {
             None if value.is_empty() => {}
             None if self.root.is_none() => self.root = Some(value),
@@ -366,17 +374,19 @@ fn entry(map: &mut OpenMap, entry: Entry, problems: &mut Vec<Diagnostic>) {
         return;
     }
     if let Some(first) = map.seen.get(&entry.key) {
-        problems.push(
-            Diagnostic::new(Code::DUPLICATE_KEY, entry.key_span, msg!("duplicate key `{key}`", key = show(&entry.key)))
-                .label(msg!("set again here"))
-                .also(*first, msg!("first set here"))
-                .why(msg!("YAML does not define which value applies when a key appears twice."))
-                .help(msg!("Delete one of the two keys, or merge their contents.")),
-        );
+        let help = msg!("Delete one of the two keys, or merge their contents.");
+        problems.push(duplicate(&entry.key, entry.key_span, *first).help(help));
         return;
     }
     map.seen.insert(entry.key.clone(), entry.key_span);
     map.entries.push(entry);
+}
+
+fn duplicate(key: &str, span: Span, first: Span) -> Diagnostic {
+    Diagnostic::new(Code::DUPLICATE_KEY, span, msg!("duplicate key `{key}`", key = show(key)))
+        .label(msg!("set again here"))
+        .also(first, msg!("first set here"))
+        .why(msg!("YAML does not define which value applies when a key appears twice."))
 }
 
 /// Text from the inventory as it may stand in a message: short, and without anything a terminal would obey.

@@ -101,7 +101,7 @@ fn instance_credentials_need_no_secret() {
     let needs_login = |credentials: &str| {
         let cluster =
             common::with_backup(&format!("repository: 's3://s3.example/pg', s3: {{credentials: {credentials}}}"));
-        inventory::placeholder_secrets(&cluster).unwrap().get(&SecretName::BackupLogin).is_some()
+        inventory::placeholder_secrets([&cluster]).unwrap().get(&SecretName::BackupLogin).is_some()
     };
     assert_eq!((needs_login("key"), needs_login("instance")), (true, false));
 }

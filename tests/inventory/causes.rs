@@ -83,8 +83,12 @@ fn other_values_name_their_cause() {
     for (extra, code, advice) in [
         ("postgresql: {version: 16.4, packages: pgdg}", "Q0203", "major version only: 16"),
         ("postgresql: {port: ５４３２}", "Q0203", "Write `5432`"),
-        ("backup: {repository: /mnt/backup, at: 1:30, keep: 14}", "Q0204", "in seconds. If you mean days, write `14d`"),
-        ("haproxy: {timeout_connect: 5000}", "Q0204", "write `5s`"),
+        (
+            "backup: {repository: /mnt/backup, at: 1:30, keep: 14}",
+            "Q0204",
+            "Did you mean `14d`? Without a unit, the value is in seconds.",
+        ),
+        ("haproxy: {timeout_connect: 5000}", "Q0204", "Did you mean `5s`?"),
         ("extensions: [pg_trgm]", "Q0201", "extensions"),
         ("postgresql: {databases: [{name: app, template: base}]}", "Q0201", "CREATE DATABASE"),
         ("postgresql: {roles: [{name: report, grants: [pg_read_all_data]}]}", "Q0201", "databases[].grants"),

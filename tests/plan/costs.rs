@@ -3,10 +3,9 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
 #![allow(clippy::result_large_err, reason = "the approval callback returns the error type of a run")]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use quorate::cluster::{Cluster, HbaRule, Identifier, ParameterValue};
-use quorate::component::changes;
 use quorate::host::{Ending, PastRun};
 use quorate::message::{Language, ToMessage};
 use quorate::plan::{Action, Difference, Offer, Operation, Upgrade, Verb, sensitive};
@@ -147,8 +146,7 @@ fn diff_and_history_show_each_rule_that_changes() {
     assert_eq!(lines(&diff, "trust"), expected);
 
     let inventory = |rules: &[&str]| json!({"postgresql": {"hba": rules}}).to_string();
-    let changed = changes(
-        "inventory.yml",
+    let changed = quorate::observe::key_changes(
         &inventory(&["local a a peer", "local b b peer"]),
         &inventory(&["local b b peer", "local c c reject"]),
     );
@@ -160,6 +158,7 @@ fn diff_and_history_show_each_rule_that_changes() {
         generation: Some(2),
         actions: 3,
         sensitive: Vec::new(),
+        changes: changed,
         result: Ending::Ok,
         exit: Some(0),
         reason: None,
@@ -167,7 +166,7 @@ fn diff_and_history_show_each_rule_that_changes() {
         undone: Vec::new(),
         hosts: BTreeSet::new(),
     };
-    let history = report::history(&[run], Some(2), &[1, 2], &BTreeMap::from([(2, changed)]), Style::default());
+    let history = report::history(&[run], Some(2), &[1, 2], Style::default());
     assert_eq!(lines(&history, "hba"), ["postgresql.hba: - local a a peer", "postgresql.hba: + local c c reject"]);
 }
 

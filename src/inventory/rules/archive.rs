@@ -46,6 +46,10 @@ pub(super) fn check(context: &mut Context<'_>) {
         );
     }
     let mode = written("archive_mode");
+    for unused in way.iter().filter(|_| mode.is_some_and(|mode| is_off(&mode.value))) {
+        let title = msg!("`{key}` has no effect with `{setting}`", key = unused.name, setting = "archive_mode: off");
+        context.report(Diagnostic::new(Code::NO_EFFECT, unused.span, title).help(msg!("Delete the key.")).warning());
+    }
     let command = filled("archive_command").filter(|_| mode.is_none_or(|mode| !is_off(&mode.value)));
     if let Some(command) = command
         && let ParameterValue::Text(text) = &command.value

@@ -26,7 +26,6 @@ pub(super) fn allowlist_setting(list: &str) -> String {
 }
 
 pub(super) fn check(context: &mut Context<'_>) {
-    bare_durations(context);
     folders(context);
     leases(context);
     elections(context);
@@ -195,36 +194,6 @@ fn shared_connections(context: &mut Context<'_>, per_proxy: i64, available: i64)
                 "Set `server_max_connections: {available}` or less, or increase PostgreSQL's `max_connections`.",
                 available = (available / proxies).max(1)
             ));
-        context.report(problem.warning());
-    }
-}
-
-/// Each key, and the smallest bare number that gets a warning.
-const BARE_DURATIONS: [(&str, u64); 5] = [
-    ("haproxy.timeout_client", 1),
-    ("haproxy.timeout_server", 1),
-    ("haproxy.timeout_connect", 1),
-    ("haproxy.timeout_queue", 1),
-    ("timings.check_interval", 100),
-];
-
-/// Warns about durations without a unit, which HAProxy's own configuration would read differently.
-fn bare_durations(context: &mut Context<'_>) {
-    for (path, smallest) in BARE_DURATIONS {
-        let Some(value) = context.value(path) else { continue };
-        let Some(number) = value.text().and_then(|text| text.parse::<u64>().ok()).filter(|n| *n >= smallest) else {
-            continue;
-        };
-        let help = match number / 1000 {
-            0 => msg!("Write `{value}`.", value = format!("{number}s")),
-            seconds => {
-                msg!("Write `{seconds}s` if you meant {number} milliseconds, or `{number}s` if you meant seconds.")
-            }
-        };
-        let title = msg!("`{path}: {number}` has no unit and means {number} seconds");
-        let problem = Diagnostic::new(Code::UNIT, value.span, title)
-            .why(msg!("A number without a unit means seconds in the inventory, but milliseconds in haproxy.cfg."))
-            .help(help);
         context.report(problem.warning());
     }
 }

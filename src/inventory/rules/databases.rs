@@ -5,16 +5,13 @@ use std::collections::BTreeSet;
 use super::Context;
 use crate::cluster::{PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER};
 use crate::inventory::diagnostic::{Code, Diagnostic};
-use crate::inventory::schema::closest;
-use crate::inventory::tree::{Span, show};
+use crate::inventory::tree::Span;
 use crate::inventory::value::{get, list, text};
-use crate::message::{Message, msg, phrase};
+use crate::message::{msg, phrase};
 
 /// The roles that quorate creates.
-const OWN_ROLES: [&str; 4] = [SUPERUSER, REPLICATION_ROLE, REWIND_ROLE, PROBE_ROLE];
-/// Each suggestion compares a name with all roles.
-const MOST_SUGGESTIONS: usize = 5;
-const DATABASES: [&str; 3] = ["postgres", "template0", "template1"];
+pub(super) const OWN_ROLES: [&str; 4] = [SUPERUSER, REPLICATION_ROLE, REWIND_ROLE, PROBE_ROLE];
+pub(super) const OWN_DATABASES: [&str; 3] = ["postgres", "template0", "template1"];
 
 pub(super) fn check(context: &mut Context<'_>) {
     let postgresql = get(Some(context.root), "postgresql");
@@ -39,7 +36,7 @@ pub(super) fn check(context: &mut Context<'_>) {
         let title = msg!("the role name `{name}` is reserved");
         context.report(Diagnostic::new(Code::BUILT_IN_ROLE, *span, title).why(why).help(msg!("Choose another name.")));
     }
-    for (name, span) in databases.iter().filter(|(name, _)| DATABASES.contains(&name.as_str())) {
+    for (name, span) in databases.iter().filter(|(name, _)| OWN_DATABASES.contains(&name.as_str())) {
         context.report(
             Diagnostic::new(Code::BUILT_IN_DATABASE, *span, msg!("the database name `{name}` is reserved"))
                 .why(msg!("initdb creates this database in every cluster."))
@@ -68,11 +65,7 @@ pub(super) fn check(context: &mut Context<'_>) {
         let help = msg!("Add the role to `postgresql.roles`, or remove it from `connect`.");
         Some((role, Diagnostic::new(Code::UNKNOWN_OWNER, grantee.span, title), help))
     });
-    for (index, (name, problem, help)) in unknown_owners.chain(unknown_grantees).enumerate() {
-        let suggest =
-            || known.iter().copied().find(|role| role.eq_ignore_ascii_case(name)).or_else(|| closest(name, &known));
-        let close = (index < MOST_SUGGESTIONS).then(suggest).flatten();
-        let close = close.map(|close| msg!("Did you mean `{close}`?", close = show(close)));
-        context.report(problem.help(Message::sentences(close.into_iter().chain([help]))));
+    for (name, problem, help) in unknown_owners.chain(unknown_grantees) {
+        context.report(problem.help(context.with_nearest(name, known.iter().copied(), help)));
     }
 }

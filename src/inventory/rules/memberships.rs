@@ -5,13 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Context;
 use crate::cluster::{PREDEFINED_ROLES, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER};
 use crate::inventory::diagnostic::{Code, Diagnostic};
-use crate::inventory::schema::closest;
-use crate::inventory::tree::{Span, show};
+use crate::inventory::tree::Span;
 use crate::inventory::value::{Value, get, key_span, list, parameters, read, text};
-use crate::message::{Message, msg, phrase};
-
-/// Each suggestion compares a name with all roles.
-const MOST_SUGGESTIONS: usize = 5;
+use crate::message::{msg, phrase};
 
 /// The groups of each role, with the places where they are written.
 type Groups<'a> = BTreeMap<&'a str, Vec<(String, Span)>>;
@@ -67,7 +63,7 @@ fn unknown_groups(context: &mut Context<'_>, groups: &Groups<'_>) {
     let known: Vec<&str> = groups.keys().copied().chain(PREDEFINED_ROLES.map(|(name, _)| name)).collect();
     let exists: BTreeSet<&str> = known.iter().copied().collect();
     let all = groups.iter().flat_map(|(name, written)| written.iter().map(move |group| (*name, group)));
-    for (index, (name, (group, span))) in all.filter(|(_, (group, _))| !exists.contains(group.as_str())).enumerate() {
+    for (name, (group, span)) in all.filter(|(_, (group, _))| !exists.contains(group.as_str())) {
         let problem =
             Diagnostic::new(Code::MEMBERSHIP, *span, msg!("the role `{name}` cannot be a member of `{group}`"));
         if [SUPERUSER, REPLICATION_ROLE, REWIND_ROLE, PROBE_ROLE].contains(&group.as_str()) {
@@ -75,8 +71,6 @@ fn unknown_groups(context: &mut Context<'_>, groups: &Groups<'_>) {
             context.report(problem.why(why).help(msg!("Use a predefined role such as `pg_monitor` instead.")));
             continue;
         }
-        let close = (index < MOST_SUGGESTIONS).then(|| closest(group, &known)).flatten();
-        let close = close.map(|close| msg!("Did you mean `{close}`?", close = show(close)));
         let help = if group.starts_with("pg_") {
             msg!("Valid values: {choices}.", choices = PREDEFINED_ROLES.map(|(name, _)| name).join(", "))
         } else {
@@ -85,7 +79,7 @@ fn unknown_groups(context: &mut Context<'_>, groups: &Groups<'_>) {
         let why = msg!(
             "`member_of` accepts the roles in `postgresql.roles` and the predefined roles of PostgreSQL that can have members."
         );
-        context.report(problem.why(why).help(Message::sentences(close.into_iter().chain([help]))));
+        context.report(problem.why(why).help(context.with_nearest(group, known.iter().copied(), help)));
     }
 }
 

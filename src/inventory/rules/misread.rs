@@ -6,44 +6,31 @@ use std::net::IpAddr;
 use super::Context;
 use crate::cluster::{Network, full_prefix};
 use crate::inventory::diagnostic::{Code, Diagnostic};
-use crate::inventory::schema::{INVENTORY, Kind, Word, is_switch_word, without_balancer};
+use crate::inventory::schema::{Kind, Word, Written, has_port, is_switch_word, without_balancer};
 use crate::inventory::text::COMMAS;
 use crate::inventory::tree::show;
-use crate::inventory::value::{Data, Take, Value};
+use crate::inventory::value::{Take, Value};
 use crate::message::msg;
 
 pub(super) fn check(context: &mut Context<'_>) {
-    visit(context.root, &Kind::Section(INVENTORY), &mut context.problems);
+    for Written { kind, value, .. } in context.written {
+        let (Kind::Text(word), Some(text)) = (kind, value.text()) else { continue };
+        let problem = match word {
+            Word::Network => network(value),
+            Word::Object if !value.is_quoted && text.contains(COMMAS) => Some(comma(value, text)),
+            Word::Host if has_port(text) => Some(port(value)),
+            // A command may be `false`, and `no` is a language.
+            Word::Argument | Word::Locale => None,
+            _ => switch(value, text, *word),
+        };
+        context.problems.extend(problem.map(Diagnostic::warning));
+    }
     let Some(keep) = context.cluster.backup.as_ref().map(|backup| backup.keep) else { return };
     let days = keep / 86_400;
     if keep != days * 86_400 {
         let title = msg!("`backup.keep` is rounded down to `{days}d`");
         let help = msg!("Write a whole number of days.");
         context.report(context.about(Code::MISREAD, &["backup.keep"], title).help(help).warning());
-    }
-}
-
-fn visit(value: &Value, kind: &Kind, problems: &mut Vec<Diagnostic>) {
-    match (&value.data, kind) {
-        (Data::Section(entries), Kind::Section(fields) | Kind::Short(_, fields)) => {
-            for (key, _, value) in entries {
-                if let Some(field) = fields.iter().find(|field| field.key == *key) {
-                    visit(value, &field.kind, problems);
-                }
-            }
-        }
-        (Data::List(items), Kind::List(item)) => items.iter().for_each(|one| visit(one, item, problems)),
-        (Data::One(text, _), Kind::Text(word)) => {
-            let problem = match word {
-                Word::Network => network(value),
-                Word::Object if !value.is_quoted && text.contains(COMMAS) => Some(comma(value, text)),
-                // A command may be `false`, and `no` is a language.
-                Word::Argument | Word::Locale => None,
-                _ => switch(value, text, *word),
-            };
-            problems.extend(problem.map(Diagnostic::warning));
-        }
-        _ => {}
     }
 }
 
@@ -60,6 +47,11 @@ fn switch(value: &Value, text: &str, word: Word) -> Option<Diagnostic> {
     };
     let title = msg!("`{text}` is read as a name, and turns nothing on or off");
     Some(Diagnostic::new(Code::MISREAD, value.span, title).help(help))
+}
+
+fn port(value: &Value) -> Diagnostic {
+    Diagnostic::new(Code::MISREAD, value.span, msg!("the port is read as part of the host name"))
+        .help(msg!("Set the SSH port with `ssh: {{port: …}}`."))
 }
 
 fn comma(value: &Value, text: &str) -> Diagnostic {

@@ -20,6 +20,7 @@ mod migration;
 mod misread;
 mod modules;
 mod monitoring;
+mod names;
 mod network;
 mod nodes;
 mod parameter_table;
@@ -34,8 +35,11 @@ mod secrets;
 mod site;
 mod slots;
 mod storage;
+mod units;
+mod unused;
 mod versions;
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -43,10 +47,12 @@ pub(super) use bucket::read_ca_file;
 pub(super) use certificate::chain;
 pub(super) use network::unusable;
 pub(super) use parameter_table::is_parameter;
+pub use parameter_table::parameter_definitions;
 pub(super) use parameter_value::plain;
 
 use super::build;
 use super::diagnostic::{Code, Diagnostic};
+use super::schema::{self, Written};
 use super::tree::Span;
 use super::value::{Data, Value, get, key_span, list, text};
 use crate::cluster::{Cluster, NodeRole};
@@ -56,6 +62,8 @@ use crate::message::{Message, Phrase, ToMessage, msg};
 pub(super) struct Context<'a> {
     /// The values as written, with their places.
     root: &'a Value,
+    /// Each of those values with its row of the table.
+    written: &'a [Written<'a>],
     /// The same with defaults.
     cluster: &'a Cluster,
     /// Paths whose value was refused.
@@ -63,6 +71,8 @@ pub(super) struct Context<'a> {
     /// How files of the operator's machine are looked at.
     look: Look,
     problems: Vec<Diagnostic>,
+    /// The number of searches for a similar name so far.
+    suggestions: Cell<usize>,
 }
 
 /// Reads a file that the inventory names, or says why it can't be read. Where nothing is read, it finds nothing wrong.
@@ -70,7 +80,9 @@ pub(super) type Look = fn(&Path) -> Result<Option<String>, Message>;
 
 /// Runs all rules.
 pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>, look: Look) -> Vec<Diagnostic> {
-    let mut context = Context { root, cluster, refused, look, problems: Vec::new() };
+    let written = &schema::written(root);
+    let mut context =
+        Context { root, written, cluster, refused, look, problems: Vec::new(), suggestions: Cell::new(0) };
     for rule in [
         roles::check,
         nodes::check,
@@ -101,6 +113,9 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         replicas::check,
         routes::check,
         grants::check,
+        units::check,
+        unused::check,
+        names::check,
     ] {
         rule(&mut context);
     }

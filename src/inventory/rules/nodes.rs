@@ -122,8 +122,9 @@ fn order(context: &mut Context<'_>, names: &[(String, Span)]) {
             .why(msg!("Only a node with the role `keepalived` can hold the VIP."))
             .help(msg!("Remove {name} from the list, or add the role to the node."))
         } else {
+            let unlisted = candidates.iter().copied().filter(|one| order.iter().all(|(listed, _)| listed != one));
             Diagnostic::new(Code::ORDER, *span, msg!("`keepalived.order` lists the unknown node `{name}`"))
-                .help(msg!("Use the node names of the inventory: {all}."))
+                .help(context.with_nearest(name, unlisted, msg!("Use the node names of the inventory: {all}.")))
         });
     }
     context.twice(

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use crate::cluster::quantity::ParameterDefinition;
 use crate::message::{Phrase, phrase};
 
 /// What each major version takes, as its own servers said: made by `scripts/parameters.sh`.
@@ -16,6 +17,8 @@ pub(super) struct Row {
     pub(super) last: u16,
     /// Whether only the whole server can have a value, and no role or database one of its own.
     pub(super) of_server: bool,
+    /// Whether only a start of the server reads a new value.
+    needs_restart: bool,
     pub(super) kind: Kind,
 }
 
@@ -54,11 +57,25 @@ pub(in crate::inventory) fn is_parameter(name: &str) -> bool {
     (LINES.contains_key(name) || is_replaced) && !OWNED.iter().any(|(one, ..)| *one == name)
 }
 
+/// Returns the parameters of a major version, without those of extensions.
+pub fn parameter_definitions(major: u16) -> impl Iterator<Item = ParameterDefinition> {
+    let all = LINES.keys().flat_map(|name| rows(name)).filter(move |row| (row.first..=row.last).contains(&major));
+    all.map(|row| {
+        let (kind, unit) = match row.kind {
+            Kind::Switch => ("bool", ""),
+            Kind::Text | Kind::Internal => ("string", ""),
+            Kind::Number { whole, unit, .. } => (if whole { "integer" } else { "real" }, unit),
+            Kind::Word(_) => ("enum", ""),
+        };
+        ParameterDefinition { name: row.name, kind, unit, needs_restart: row.needs_restart }
+    })
+}
+
 fn row(line: &'static str) -> Option<Row> {
     let mut fields = line.split('\t');
     let mut next = || fields.next();
     let (name, first, last) = (next()?, next()?.parse().ok()?, next()?.parse().ok()?);
-    let of_server = next()? == "server";
+    let context = next()?;
     let kind = match next()? {
         "bool" => Kind::Switch,
         "string" => Kind::Text,
@@ -72,7 +89,7 @@ fn row(line: &'static str) -> Option<Row> {
         },
         _ => return None,
     };
-    Some(Row { name, first, last, of_server, kind })
+    Some(Row { name, first, last, of_server: context != "session", needs_restart: context == "start", kind })
 }
 
 /// All names that are known, to tell a misspelt one from one that is merely newer than this table.
@@ -188,32 +205,51 @@ pub(super) const CLUSTER_WIDE: &[&str] = &[
     "wal_log_hints",
 ];
 
-/// Parameters whose bare number is easily mistaken: name, the least number that is believed without a unit, and the unit that is probably meant.
+/// Parameters whose bare number is easily mistaken: name, the least number that is believed without a unit, and a typical value.
 pub(super) const UNITS: &[(&str, i64, &str)] = &[
-    ("archive_timeout", 60, "min"),
-    ("authentication_timeout", 10, "min"),
-    ("autovacuum_naptime", 5, "min"),
-    ("autovacuum_work_mem", 16_384, "MB"),
-    ("checkpoint_timeout", 300, "min"),
-    ("deadlock_timeout", 100, "s"),
-    ("effective_cache_size", 65_536, "GB"),
-    ("idle_in_transaction_session_timeout", 1_000, "s"),
-    ("idle_session_timeout", 1_000, "s"),
-    ("lock_timeout", 100, "s"),
-    ("logical_decoding_work_mem", 4_096, "MB"),
-    ("maintenance_work_mem", 16_384, "MB"),
-    ("max_slot_wal_keep_size", 256, "GB"),
-    ("max_wal_size", 256, "GB"),
-    ("min_wal_size", 64, "GB"),
-    ("shared_buffers", 16_384, "GB"),
-    ("statement_timeout", 1_000, "s"),
-    ("temp_buffers", 512, "MB"),
-    ("transaction_timeout", 1_000, "s"),
-    ("wal_buffers", 128, "MB"),
-    ("wal_keep_size", 16, "GB"),
-    ("wal_receiver_timeout", 1_000, "s"),
-    ("wal_sender_timeout", 1_000, "s"),
-    ("work_mem", 1_024, "MB"),
+    ("archive_timeout", 60, "1min"),
+    ("authentication_timeout", 10, "1min"),
+    ("autovacuum_naptime", 5, "1min"),
+    ("autovacuum_work_mem", 16_384, "512MB"),
+    ("checkpoint_timeout", 300, "15min"),
+    ("deadlock_timeout", 100, "1s"),
+    ("effective_cache_size", 65_536, "16GB"),
+    ("idle_in_transaction_session_timeout", 1_000, "2min"),
+    ("idle_session_timeout", 1_000, "10min"),
+    ("lock_timeout", 100, "10s"),
+    ("logical_decoding_work_mem", 4_096, "128MB"),
+    ("maintenance_work_mem", 16_384, "512MB"),
+    ("max_slot_wal_keep_size", 256, "32GB"),
+    ("max_wal_size", 256, "8GB"),
+    ("min_wal_size", 64, "1GB"),
+    ("shared_buffers", 16_384, "4GB"),
+    ("statement_timeout", 1_000, "30s"),
+    ("temp_buffers", 512, "32MB"),
+    ("transaction_timeout", 1_000, "2min"),
+    ("wal_buffers", 128, "16MB"),
+    ("wal_keep_size", 16, "4GB"),
+    ("wal_receiver_timeout", 1_000, "1min"),
+    ("wal_sender_timeout", 1_000, "1min"),
+    ("work_mem", 1_024, "32MB"),
+];
+
+/// Like [`UNITS`], but a smaller number gets only a warning.
+pub(super) const DOUBTFUL_UNITS: &[(&str, i64, &str)] = &[
+    ("client_connection_check_interval", 100, "10s"),
+    ("gin_pending_list_limit", 256, "4MB"),
+    ("idle_replication_slot_timeout", 300, "1d"),
+    ("log_rotation_age", 10, "1d"),
+    ("log_rotation_size", 1_024, "100MB"),
+    ("log_startup_progress_interval", 100, "10s"),
+    ("max_standby_archive_delay", 1_000, "30s"),
+    ("max_standby_streaming_delay", 1_000, "30s"),
+    ("tcp_keepalives_idle", 1, "1min"),
+    ("tcp_keepalives_interval", 1, "10s"),
+    ("tcp_user_timeout", 1_000, "30s"),
+    ("temp_file_limit", 16_384, "16GB"),
+    ("wal_receiver_status_interval", 1, "10s"),
+    ("wal_retrieve_retry_interval", 100, "5s"),
+    ("wal_summary_keep_time", 60, "10d"),
 ];
 
 #[cfg(test)]
@@ -229,7 +265,7 @@ mod tests {
             let [a, b] = pair else { continue };
             assert!(a.first <= a.last && (a.name < b.name || a.name == b.name && a.last < b.first), "{a:?} {b:?}");
         }
-        for (name, ..) in UNITS {
+        for (name, ..) in UNITS.iter().chain(DOUBTFUL_UNITS) {
             assert!(
                 super::rows(name).all(|row| matches!(row.kind, Kind::Number { unit, .. } if !unit.is_empty())),
                 "{name}"

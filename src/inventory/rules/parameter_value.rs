@@ -137,7 +137,7 @@ fn meant(text: &str, whole: bool, units: Units) -> Option<String> {
 
 /// A value with a unit that the parameter takes.
 fn example(row: &Row) -> String {
-    let usual = UNITS.iter().find(|(name, ..)| *name == row.name).map(|(_, _, unit)| format!("4{unit}"));
+    let usual = UNITS.iter().find(|(name, ..)| *name == row.name).map(|(.., typical)| (*typical).to_owned());
     let others = ["4MB", "64kB", "10min", "10s", "10ms"].map(str::to_owned);
     usual.into_iter().chain(others).find(|example| takes(row, example)).unwrap_or_default()
 }
@@ -231,7 +231,7 @@ mod tests {
             ("checkpoint_timeout", "30m", "Write `30min`."),
             ("checkpoint_timeout", "90 seconds", "Write `90s`."),
             ("checkpoint_timeout", "2d", "Set the parameter to 1d or less."),
-            ("checkpoint_timeout", "64MB", "Write a number with a unit, such as `4min`."),
+            ("checkpoint_timeout", "64MB", "Write a number with a unit, such as `15min`."),
             ("log_statement", "ddll", "Did you mean `ddl`? Available values: none, ddl, mod, all."),
             ("log_statement", "off", "Available values: none, ddl, mod, all."),
             ("random_page_cost", "1,1", "Write only digits, with `.` as the decimal separator."),

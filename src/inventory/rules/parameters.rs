@@ -2,11 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::parameter_table::{
-    CLUSTER_WIDE, Kind, MINIMUM, OWNED, RECOVERY_TARGET, REMOVE, REPLACED, UNITS, names, rows,
-};
+use super::parameter_table::{CLUSTER_WIDE, Kind, MINIMUM, OWNED, RECOVERY_TARGET, REMOVE, REPLACED, names, rows};
 use super::parameter_value::judge;
-use super::{Context, lockout};
+use super::{Context, lockout, units};
 use crate::cluster::quantity::whole;
 use crate::cluster::{Durability, NodeRole, ParameterValue, Tls};
 use crate::inventory::diagnostic::{Code, Diagnostic};
@@ -15,7 +13,7 @@ use crate::inventory::schema::is_switch_word;
 use crate::inventory::text::narrow;
 use crate::inventory::tree::show;
 use crate::inventory::value::{get, list, parameters};
-use crate::message::{Message, ToMessage, msg, phrase, plural};
+use crate::message::{Message, ToMessage, msg, phrase};
 
 /// Whose parameter it is.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -57,7 +55,7 @@ pub(super) fn check(context: &mut Context<'_>) {
             .or_else(|| by_version(context, parameter, whose, version))
             .or_else(|| for_one_node(parameter).filter(|_| whose == Whose::Node))
             .or_else(|| without_its_other_half(context, parameter))
-            .or_else(|| unit(parameter, whose))
+            .or_else(|| units::too_small(parameter, !of_session))
             .or_else(|| full_width(parameter))
             .or_else(|| refused(context, parameter, whose, version))
             .or_else(|| minimum(context, parameter))
@@ -67,7 +65,8 @@ pub(super) fn check(context: &mut Context<'_>) {
             .or_else(|| ineffective(parameter, whose, &names))
             .or_else(
                 || if of_session { lockout::of_session(parameter) } else { lockout::of_server(context, parameter) },
-            );
+            )
+            .or_else(|| units::doubtful(parameter));
         if let Some(problem) = found {
             context.report(problem);
         }
@@ -293,32 +292,6 @@ fn full_width(parameter: &Parameter) -> Option<Diagnostic> {
         .why(msg!("PostgreSQL reads only ASCII characters as numbers, units and keywords."))
         .help(msg!("Write `{value}`.", value = show(&ascii)));
     if is_wrong { Some(problem) } else { ascii.is_ascii().then(|| problem.warning()) }
-}
-
-fn unit(parameter: &Parameter, whose: Whose) -> Option<Diagnostic> {
-    let name = parameter.name.as_str();
-    let (_, believed, meant) = UNITS.iter().find(|(known, ..)| *known == name)?;
-    let number = parameter.value.whole().filter(|number| *number > 0 && number < believed)?;
-    let row = rows(name).last()?;
-    let Kind::Number { unit, .. } = row.kind else { return None };
-    let (amount, literal) = match unit {
-        "8kB" => {
-            (plural!(number, "{count} page of 8 kB", "{count} pages of 8 kB"), format!("{}kB", number.checked_mul(8)?))
-        }
-        unit => (Message::verbatim(format!("{number} {unit}")), format!("{number}{unit}")),
-    };
-    let locks_out = whose != Whose::Session && lockout::is_too_short(name, &literal);
-    let value = format!("{number}{meant}");
-    let help = if judge(&row, &literal).is_ok() && !locks_out {
-        msg!("Add a unit, such as `{value}`. If you intended the small value, write `{literal}`.")
-    } else {
-        msg!("Add a unit, such as `{value}`.")
-    };
-    Some(
-        Diagnostic::new(Code::UNIT, parameter.span, msg!("`{name}: {number}` has no unit and means {amount}"))
-            .why(msg!("PostgreSQL reads a number without a unit in the parameter's default unit, and the result is unusually small."))
-            .help(help),
-    )
 }
 
 /// A name that PostgreSQL doesn't know, close to one that it does. Others get a warning: this list may be older than PostgreSQL.

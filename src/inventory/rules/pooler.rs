@@ -3,7 +3,6 @@
 use super::Context;
 use crate::cluster::{Endpoint, HbaRule, POOLER_AUTH_DATABASE, POOLER_ROLE, Tls};
 use crate::inventory::diagnostic::{Code, Diagnostic};
-use crate::inventory::schema::closest;
 use crate::inventory::tree::Span;
 use crate::inventory::value::{get, list, read};
 use crate::message::{msg, phrase};
@@ -11,15 +10,11 @@ use crate::message::{msg, phrase};
 /// PgBouncer's name for its admin console, and for the user of that console.
 const ADMIN: &str = "pgbouncer";
 
-/// Comparing names takes time.
-const MOST_GUESSES: usize = 50;
-
 pub(super) fn check(context: &mut Context<'_>) {
     if context.cluster.has_pooler() {
         databases(context);
         reserved_names(context);
         encryption(context);
-        misspelt_databases(context);
         capped_pools(context);
         login_methods(context);
     }
@@ -76,20 +71,6 @@ fn encryption(context: &mut Context<'_>) {
             .why(msg!("quorate does not copy that file to the proxies. PgBouncer presents a certificate of the cluster's CA, or none with `tls: off`."))
             .help(msg!("Replace `ssl_cert_file` with `server_certificate`, which applies to PostgreSQL and PgBouncer."));
         context.report(problem.warning());
-    }
-}
-
-/// A pooled database need not be in the inventory, so only a similar name there shows a mistake.
-fn misspelt_databases(context: &mut Context<'_>) {
-    let (pooled, declared) = (names(context, "pgbouncer", "databases"), names(context, "postgresql", "databases"));
-    let has = |names: &[(String, Span)], name: &str| names.iter().any(|(other, _)| other == name);
-    let unpooled: Vec<&str> =
-        declared.iter().map(|(name, _)| name.as_str()).filter(|name| !has(&pooled, name)).collect();
-    for (name, span) in pooled.iter().filter(|(name, _)| !has(&declared, name)).take(MOST_GUESSES) {
-        if let Some(close) = closest(name, &unpooled) {
-            let problem = Diagnostic::new(Code::MISREAD, *span, msg!("`{name}` is not in `postgresql.databases`"));
-            context.report(problem.help(msg!("Did you mean `{close}`?")).warning());
-        }
     }
 }
 

@@ -5,7 +5,7 @@ use crate::cluster::{Cluster, Node, NodeRole};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::parameter::Parameter;
 use crate::inventory::schema::is_off_word;
-use crate::inventory::value::{Value, get, list, parameters, text};
+use crate::inventory::value::{Take, Value, get, list, parameters, text};
 use crate::message::{Message, msg};
 
 pub(super) fn check(context: &mut Context<'_>) {
@@ -15,7 +15,7 @@ pub(super) fn check(context: &mut Context<'_>) {
     let cluster = context.cluster;
     for written in list(Some(context.root), "nodes") {
         let node = cluster.database_nodes().find(|node| Some(node.name.as_str()) == text(Some(written), "name"));
-        for (value, title, help) in node.map(|node| conflicts(cluster, node, written)).unwrap_or_default() {
+        for (value, title, help) in node.map(|node| conflicts(context, node, written)).unwrap_or_default() {
             context.report(Diagnostic::new(Code::REPLICA, value.span, title).help(help));
         }
         if let Some(delay) = get(Some(written), "delay") {
@@ -29,7 +29,7 @@ pub(super) fn check(context: &mut Context<'_>) {
     }
 }
 
-/// Reports a delay that PostgreSQL would read differently, and the parameters of its node that it overrides.
+/// Reports a delay that PostgreSQL would read differently, and the parameters and tags of its node that it overrides.
 fn misread_delay(node: &Value, delay: &Value) -> Vec<Diagnostic> {
     let is_overridden = |parameter: &&Parameter| match parameter.name.as_str() {
         "hot_standby_feedback" => !is_off_word(&parameter.value.to_string()),
@@ -44,11 +44,16 @@ fn misread_delay(node: &Value, delay: &Value) -> Vec<Diagnostic> {
             .why(msg!("PostgreSQL reads `recovery_min_apply_delay` without a unit as milliseconds."))
             .help(msg!("Add a unit, such as `s`, `min` or `h`."))
     });
-    overridden.chain(bare).collect()
+    let tags = ["nofailover", "nosync", "noloadbalance"].into_iter().filter_map(|name| {
+        let tag = get(get(Some(node), "tags"), name).filter(|tag| bool::take(Some(tag)) == Some(false))?;
+        Some(Diagnostic::new(Code::MISREAD, tag.span, msg!("`delay` overrides `{name}`")).help(msg!("Delete the key.")))
+    });
+    overridden.chain(tags).chain(bare).collect()
 }
 
 /// Returns each value of a database node that contradicts another one, with a title and a help.
-fn conflicts<'a>(cluster: &Cluster, node: &Node, written: &'a Value) -> Vec<(&'a Value, Message, Message)> {
+fn conflicts<'a>(context: &Context<'_>, node: &Node, written: &'a Value) -> Vec<(&'a Value, Message, Message)> {
+    let cluster = context.cluster;
     let (delay, tags) = (get(Some(written), "delay"), get(Some(written), "tags"));
     let (source, mut found) = (get(tags, "replicatefrom"), Vec::new());
     let remove = || msg!("Remove one of the two keys.");
@@ -81,7 +86,10 @@ fn conflicts<'a>(cluster: &Cluster, node: &Node, written: &'a Value) -> Vec<(&'a
         Some(other) if other.delay.is_some() => Some(msg!("`replicatefrom` names a delayed replica")),
         Some(_) => chain.any(|other| other.name == node.name).then(|| msg!("`replicatefrom` leads back to this node")),
     };
-    found.extend(title.map(|title| (source, title, msg!("Name a database node that gets its WAL from the leader."))));
+    let help = || msg!("Name a database node that gets its WAL from the leader.");
+    found.extend(
+        title.map(|title| (source, title, context.with_nearest_node(source.text().unwrap_or_default(), help()))),
+    );
     found
 }
 

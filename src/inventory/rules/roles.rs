@@ -185,6 +185,7 @@ fn unused_keys(context: &mut Context<'_>, node: &WrittenNode<'_>) {
     let value = Some(node.value);
     let keys = [
         ("tags", NodeRole::Database, true),
+        ("delay", NodeRole::Database, true),
         ("parameters", NodeRole::Database, !parameters(value).is_empty()),
         ("interface", NodeRole::VipCandidate, true),
     ];

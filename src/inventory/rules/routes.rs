@@ -30,7 +30,8 @@ pub(super) fn check(context: &mut Context<'_>) {
         let title = msg!("`haproxy.routes` has more than {limit} entries", limit = MAX_ROUTES);
         context.report(Diagnostic::new(Code::ROUTE, surplus.span, title).help(msg!("Remove a route.")));
     }
-    context.problems.extend(written.iter().flat_map(|route| wrong_nodes(cluster, route)));
+    let wrong: Vec<Diagnostic> = written.iter().flat_map(|route| wrong_nodes(context, route)).collect();
+    context.problems.extend(wrong);
     if context.problems.len() > before {
         return;
     }
@@ -57,8 +58,8 @@ pub(super) fn check(context: &mut Context<'_>) {
 }
 
 /// Reports the entries of `nodes` that cannot serve a route.
-fn wrong_nodes(cluster: &Cluster, route: &Value) -> Vec<Diagnostic> {
-    let names = list(Some(route), "nodes");
+fn wrong_nodes(context: &Context<'_>, route: &Value) -> Vec<Diagnostic> {
+    let (cluster, names) = (context.cluster, list(Some(route), "nodes"));
     if names.is_empty() && read(Some(route), "exclusive") == Some(true) {
         let problem = Diagnostic::new(Code::ROUTE, route.span, msg!("`exclusive` requires `nodes`"));
         return vec![problem.help(msg!("List the nodes that only this route may read from."))];
@@ -76,7 +77,10 @@ fn wrong_nodes(cluster: &Cluster, route: &Value) -> Vec<Diagnostic> {
             }
             Some(_) => return None,
         };
-        Some(Diagnostic::new(Code::ROUTE, value.span, title).help(msg!("Name another node.")))
+        Some(
+            Diagnostic::new(Code::ROUTE, value.span, title)
+                .help(context.with_nearest_node(name, msg!("Name another node."))),
+        )
     };
     names.iter().filter_map(judge).collect()
 }

@@ -80,21 +80,28 @@ fn references(context: &mut Context<'_>) {
     let (roles, tablespaces) = (column(context, "roles", "name"), column(context, "tablespaces", "name"));
     for (owner, span) in column(context, "tablespaces", "owner") {
         if owner != SUPERUSER && roles.iter().all(|(role, _)| *role != owner) {
+            let known = roles.iter().map(|(role, _)| role.as_str()).chain([SUPERUSER]);
             let title = msg!("the tablespace owner `{owner}` is not listed in `postgresql.roles`");
             context.report(
                 Diagnostic::new(Code::TABLESPACE, span, title)
                     .why(msg!("The owner must exist before the tablespace is created."))
-                    .help(msg!("Add the role to `postgresql.roles`, or remove `owner`.")),
+                    .help(context.with_nearest(
+                        &owner,
+                        known,
+                        msg!("Add the role to `postgresql.roles`, or remove `owner`."),
+                    )),
             );
         }
     }
     for (name, span) in column(context, "databases", "tablespace") {
         if name != "pg_default" && tablespaces.iter().all(|(listed, _)| *listed != name) {
+            let known = tablespaces.iter().map(|(listed, _)| listed.as_str()).chain(["pg_default"]);
+            let help = msg!("Add the tablespace to `postgresql.tablespaces`, or remove `tablespace`.");
             let title = msg!("the tablespace `{name}` is not listed in `postgresql.tablespaces`");
             context.report(
                 Diagnostic::new(Code::TABLESPACE, span, title)
                     .why(msg!("The tablespace must exist on every database node before the database is created."))
-                    .help(msg!("Add the tablespace to `postgresql.tablespaces`, or remove `tablespace`.")),
+                    .help(context.with_nearest(&name, known, help)),
             );
         }
     }

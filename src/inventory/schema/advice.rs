@@ -1,13 +1,14 @@
-//! Hints for unknown keys and for passwords that were written into the inventory.
+//! Hints for unknown keys, for refused values and for passwords that were written into the inventory.
 
 use similar::get_close_matches;
 
 use super::kind::{is_off_word, is_switch_word};
-use super::{Field, INVENTORY, Kind, foreign, unsupported};
+use super::{Field, INVENTORY, Kind, foreign, neighbors, unsupported};
 use crate::cluster::SecretName;
 use crate::inventory::diagnostic::{Code, Diagnostic};
+use crate::inventory::secret_words::is_secret_key;
 use crate::inventory::text::narrowed;
-use crate::inventory::tree::{Entry, Span};
+use crate::inventory::tree::{Entry, Node, Span, Tree};
 use crate::message::{Message, msg};
 
 /// Returns the error for a secret in the inventory. No message contains its value.
@@ -42,6 +43,28 @@ pub(super) fn literal_secret(span: Span, path: &str) -> Diagnostic {
         .help(Message::sentences([to_secrets_file, source, change]))
 }
 
+/// Returns the unit or the key that the author of a refused value probably meant.
+pub(super) fn for_refused_value(text: &str, field: &Field, fields: &'static [Field]) -> Option<Message> {
+    let likely = text.parse().ok().and_then(|number| field.likely_value(number));
+    likely.as_deref().map(did_you_mean).or_else(|| neighbors::hint(text, field, fields))
+}
+
+/// Returns one error for a mapping such as `{port:5002, to:any}`, in which YAML finds keys without values.
+pub(super) fn missing_spaces(tree: &Tree) -> Option<Diagnostic> {
+    let Node::Map(entries) = &tree.node else { return None };
+    let is_key = |word: &str| {
+        word.starts_with(|c: char| c.is_ascii_lowercase())
+            && word.chars().all(|c| c.is_ascii_alphanumeric() || "_.".contains(c))
+    };
+    let joined = entries.iter().filter(|entry| entry.value.is_empty());
+    let mut joined =
+        joined.filter_map(|entry| Some((entry.key.split_once(':').filter(|(key, _)| is_key(key))?.0, entry.key_span)));
+    let (key, span) = joined.next()?;
+    let problem = Diagnostic::new(Code::SYNTAX, span, msg!("a space is missing after `{key}:`"))
+        .help(msg!("Write a space after the colon of each key."));
+    Some(if is_secret_key(key) { problem.hide() } else { problem })
+}
+
 /// Returns the hint for the unknown key at `path`. `close` is the most similar key of the `fields`.
 pub(super) fn unknown_key(entry: &Entry, close: Option<&str>, fields: &[Field], path: &str) -> Message {
     let (key, known) = (entry.key.as_str(), fields.iter().map(|field| field.key).collect::<Vec<_>>());
@@ -58,8 +81,10 @@ pub(super) fn unknown_key(entry: &Entry, close: Option<&str>, fields: &[Field], 
     let specific = unsupported::feature(section, key)
         .or_else(|| foreign::instead_of(key))
         .or_else(|| opposite(entry, fields))
+        .or_else(|| (section == "haproxy").then(|| further_port(key, close)).flatten())
         .or_else(|| close.filter(|close| !is_reversed(close)).map(did_you_mean))
         .or_else(|| foreign::parameter(key))
+        .or_else(|| with_more_or_fewer_words(key, &known).map(did_you_mean))
         .or_else(|| elsewhere(key));
     specific.unwrap_or_else(|| {
         let tags = (section == "tags").then(|| msg!("quorate does not support other tags of Patroni, or custom tags."));
@@ -68,6 +93,24 @@ pub(super) fn unknown_key(entry: &Entry, close: Option<&str>, fields: &[Field], 
             section.is_empty().then(|| msg!("A top-level key that only holds YAML anchors must begin with `x-`."));
         Message::sentences([valid].into_iter().chain(tags).chain(anchors))
     })
+}
+
+/// Answers a key for a port that needs a route, such as `replicas_sync_port`, unless it is a misspelling of `close`.
+fn further_port(key: &str, close: Option<&str>) -> Option<Message> {
+    let words: Vec<&str> = key.split(['_', '-']).collect();
+    let is_for_reads =
+        ["sync", "async", "read", "readonly", "standby", "replicas"].iter().any(|word| words.contains(word));
+    let is_misspelled = close.is_some_and(|close| close.split('_').count() == words.len() && !key.contains("sync"));
+    (is_for_reads && words.contains(&"port") && !is_misspelled).then(|| {
+        msg!("Besides `primary_port` and `replica_port`, each port is an entry of `haproxy.routes`, such as `{{name: current, port: 5002, to: sync}}`.")
+    })
+}
+
+/// Returns the only known key that has several words and is part of this key, or that contains it: `max_lag` for `replica_max_lag`.
+fn with_more_or_fewer_words<'a>(key: &str, known: &[&'a str]) -> Option<&'a str> {
+    let is_part = |part: &str, whole: &str| part.contains('_') && format!("_{whole}_").contains(&format!("_{part}_"));
+    let mut similar = known.iter().copied().filter(|known| is_part(known, key) || is_part(key, known));
+    similar.next().filter(|_| similar.next().is_none())
 }
 
 /// Returns the rest of a key that begins with a negation: `login` for `nologin`, `no_login` and `disable_login`.
@@ -95,7 +138,7 @@ fn opposite(entry: &Entry, fields: &[Field]) -> Option<Message> {
 }
 
 /// Returns the hint that suggests a similar word.
-pub(super) fn did_you_mean(word: &str) -> Message {
+pub(in crate::inventory) fn did_you_mean(word: &str) -> Message {
     msg!("Did you mean `{close}`?", close = word)
 }
 

@@ -52,7 +52,7 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         Kind::Text(Word::Balancer),
         "(none)",
         "db.example.com",
-        "The address of your own load balancer, which clients connect to instead of a VIP. The balancer must forward `haproxy.primary_port` and `haproxy.replica_port` to the same ports on the proxies, and can check them at `haproxy.health_port`. The PostgreSQL server certificates name this address, and `quorate verify` writes through it. quorate does not configure the balancer.",
+        "The address of your own load balancer, which clients connect to instead of a VIP. The balancer must forward `haproxy.primary_port`, `haproxy.replica_port` and the ports of routes and PgBouncer to the same ports on the proxies, and can check them at `haproxy.health_port`. The PostgreSQL server certificates name this address, and `quorate verify` writes through it. quorate does not configure the balancer.",
     ),
     section(
         "ssh",

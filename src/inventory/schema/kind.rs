@@ -113,7 +113,7 @@ pub(in crate::inventory) fn field<T: Take>(group: Option<&Value>, rows: &[Field]
 
 impl Field {
     /// Reads the default; `None` if it depends on the hosts or on other keys, or is an empty group or list.
-    fn value(&self) -> Option<Value> {
+    pub(in crate::inventory) fn value(&self) -> Option<Value> {
         let text = Some(self.default).filter(|text| !text.starts_with('('))?;
         let read = self.kind.read(text, self.key, Path::new("")).ok()??;
         Some(Value { data: Data::One(text.to_owned(), read), span: Span::START, is_quoted: false })
@@ -211,18 +211,13 @@ impl Kind {
             msg!("Valid values are between {min} and {max}.")
         };
         let is_bare = text.bytes().all(|byte| byte.is_ascii_digit());
-        let in_seconds = |advice| Message::sentences([msg!("Without a unit, the value is in seconds."), advice]);
         let help = match self {
             _ if number < 1 && path.ends_with(".failover_priority") => {
                 msg!("For a node that is never promoted, write `nofailover: yes` instead.")
             }
-            Self::Seconds(least, _) if is_bare && *least >= DAY && limits.contains(&number.saturating_mul(DAY)) => {
-                in_seconds(msg!("If you mean days, write `{number}d`."))
+            Self::Seconds(..) if is_bare => {
+                Message::sentences([msg!("Without a unit, the value is in seconds."), allowed])
             }
-            Self::Seconds(..) if is_bare && number % 1000 == 0 && limits.contains(&(number / 1000)) => {
-                in_seconds(msg!("If you mean milliseconds, write `{seconds}s`.", seconds = number / 1000))
-            }
-            Self::Seconds(..) if is_bare => in_seconds(allowed),
             Self::Bytes(..) if is_bare => Message::sentences([msg!("Without a unit, the value is in bytes."), allowed]),
             _ => allowed,
         };
@@ -230,8 +225,18 @@ impl Kind {
         Err(Refusal { code: Code::OUT_OF_RANGE, reason, help: Some(help) })
     }
 
-    /// Recognizes a minor version where a major version belongs.
+    /// Recognizes a unit of the other kind, and a minor version where a major version belongs.
     fn cause(&self, text: &str, limits: &RangeInclusive<i64>) -> Option<Wrong> {
+        let reason = match self {
+            Self::Bytes(..) if quantity::seconds(text).is_ok() => Some(msg!("expected a size, not a duration")),
+            Self::Seconds(..) if quantity::bytes(text).is_ok() && !text.ends_with(['m', 'M']) => {
+                Some(msg!("expected a duration, not a size"))
+            }
+            _ => None,
+        };
+        if let Some(reason) = reason {
+            return Some(Wrong { reason, help: Message::default() });
+        }
         let major = text.split_once('.')?.0.parse::<i64>().ok()?;
         (matches!(self, Self::Integer(..)) && *limits == MAJOR_VERSIONS).then(|| Wrong {
             reason: msg!("a minor version cannot be specified"),

@@ -72,12 +72,13 @@ fn word_of(item: &Kind) -> Option<Word> {
     }
 }
 
-/// Splits a text at the commas that cannot be part of an item. Networks and keywords may also have only spaces between them.
+/// Splits a text at the commas and spaces that cannot be part of an item.
 fn split(tree: &Tree, item: &Kind, at_lines: bool, budget: &mut usize) -> Option<Vec<Tree>> {
     let Node::Scalar { text, plain } = &tree.node else { return None };
     let (at_commas, at_spaces) = match (item, word_of(item)) {
-        (Kind::Choice(..), _) | (_, Some(Word::Network)) => (true, true),
-        (_, word) => (matches!(word, Some(Word::Object | Word::Extension | Word::Identifier | Word::Node)), false),
+        (Kind::Section(_), _) | (_, Some(Word::Argument | Word::Hba | Word::Protection | Word::Path)) => (false, false),
+        (_, Some(Word::Object)) => (true, false),
+        _ => (true, true),
     };
     let is_separator = |c: char| match c {
         '\n' => at_lines,

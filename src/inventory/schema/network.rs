@@ -45,6 +45,13 @@ pub(super) fn network(text: &str) -> Result<String, Refusal> {
     let mask = mask.filter(|mask| mask.leading_ones() == mask.count_ones() && !written.contains(':'));
     let suffix = mask.map_or_else(|| suffix.to_owned(), |mask| format!("/{}", mask.leading_ones()));
     let canonical = literal(written).map(|address| format!("{address}{suffix}")).unwrap_or_default();
+    if canonical.is_empty() && has_port(text) {
+        return refuse(
+            Code::ADDRESS,
+            msg!("a port or a URL is not allowed"),
+            msg!("Write only the IP address or network."),
+        );
+    }
     let Ok(network) = canonical.parse::<Network>() else {
         let help = msg!("Write an address such as `192.168.13.10`, or a network such as `10.1.0.0/16`.");
         let help = match text {
@@ -100,7 +107,7 @@ fn ipv6_help() -> Message {
 }
 
 /// Returns whether a text has the form `HOST:PORT` or `[ADDRESS]:PORT`.
-fn has_port(text: &str) -> bool {
+pub(in crate::inventory) fn has_port(text: &str) -> bool {
     text.matches(':').count() == 1 || text.contains("]:")
 }
 
@@ -164,6 +171,9 @@ pub(super) fn domain(text: &str) -> Result<(), Refusal> {
     let label = |label: &str| (1..64).contains(&label.len()) && letters(label) && label.trim_matches('-') == label;
     if text.len() <= 253 && text.split('.').all(label) && text.parse::<Ipv4Addr>().is_err() {
         return Ok(());
+    }
+    if has_port(text) {
+        return refuse(Code::NAME, msg!("a port or a URL is not allowed"), msg!("Write only the DNS name."));
     }
     let reason = msg!("a DNS name consists of letters, digits and `-`, with dots between its labels");
     refuse(Code::NAME, reason, msg!("Write the name that clients connect to, such as `db.example.com`."))

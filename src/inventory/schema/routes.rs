@@ -35,7 +35,7 @@ keys!(RouteSettings {
     max_lag: optional(
         Kind::Bytes(0, 1 << 40),
         "(`replica_max_lag`)",
-        "1GB",
+        "64MB",
         "The maximum replication lag of a replica that gets new connections."
     ),
     fallback: optional(Kind::Bool, "no", "yes", "Routes the port to the leader while it has no other server."),

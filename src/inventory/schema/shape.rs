@@ -58,6 +58,10 @@ impl Shaper {
             );
             return None;
         }
+        if let Some(problem) = advice::missing_spaces(tree) {
+            self.problems.push(problem);
+            return None;
+        }
         match (kind, &tree.node) {
             (_, _) if tree.is_empty() && !matches!(kind, Kind::Section(_) | Kind::Parameters) => {
                 let help = if matches!(path, "vip" | "vip.address" | "balancer") {
@@ -177,8 +181,16 @@ impl Shaper {
             let path = join(path, &entry.key);
             match fields.iter().find(|field| field.key == entry.key) {
                 Some(field) => {
+                    let before = self.problems.len();
                     if let Some(value) = self.value(&entry.value, &field.kind, &path) {
                         values.push((field.key, entry.key_span, value));
+                    }
+                    let single = match &entry.value.node {
+                        Node::List(items) if items.len() == 1 => items.first().and_then(Tree::text),
+                        _ => entry.value.text(),
+                    };
+                    if let (Some([problem]), Some(text)) = (self.problems.get_mut(before..), single) {
+                        problem.suggest(advice::for_refused_value(text, field, fields));
                     }
                 }
                 None => self.unknown_key(entry, fields, &path),

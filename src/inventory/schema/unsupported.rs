@@ -50,7 +50,9 @@ const FEATURES: &[(&str, &str, Phrase)] = &[
     (
         "",
         "wal_g walg wal_e barman pg_probackup",
-        phrase!("quorate does not support backup tools other than pgBackRest, which the `backup` section configures."),
+        phrase!(
+            "quorate does not support backup tools other than pgBackRest, which the `backup` section configures. To keep your own tool, set `archive_command` in `postgresql.parameters` instead."
+        ),
     ),
     (
         "",
