@@ -32,17 +32,19 @@ fn the_committed_reference_is_the_generated_one() {
 }
 
 /// One key of the schema: its path, default and example, read from docs/reference/inventory.md.
-struct Row {
-    path: String,
-    default: String,
-    example: String,
+pub(super) struct Row {
+    pub(super) path: String,
+    /// The type, as the reference describes it.
+    pub(super) kind: String,
+    pub(super) default: String,
+    pub(super) example: String,
 }
 
 /// One key of each kind whose value is the source of a secret.
 const SOURCES: [&str; 3] = ["postgresql.roles[].password", "artifacts.proxy_login", "secrets.superuser"];
 
 /// The rows of the reference's tables.
-fn rows() -> Vec<Row> {
+pub(super) fn rows() -> Vec<Row> {
     let mut group = String::new();
     let mut rows = Vec::new();
     for line in inventory::reference().lines() {
@@ -50,7 +52,7 @@ fn rows() -> Vec<Row> {
             group = heading.trim_matches('`').replace("Top-level keys", "");
         } else if let Some(cells) = line.strip_prefix("| `") {
             let cells: Vec<&str> = cells.split(" | ").collect();
-            let [key, _, default, example, _] = cells.as_slice() else { panic!("five cells: {line}") };
+            let [key, kind, default, example, _] = cells.as_slice() else { panic!("five cells: {line}") };
             let key = key.trim_end_matches('`');
             // Two tables describe the keys of several groups.
             let groups = match group.as_str() {
@@ -60,6 +62,7 @@ fn rows() -> Vec<Row> {
             };
             rows.extend(groups.into_iter().map(|group| Row {
                 path: if group.is_empty() { key.to_owned() } else { format!("{group}.{key}") },
+                kind: (*kind).to_owned(),
                 default: default.trim_matches('`').to_owned(),
                 example: example.trim_matches('`').to_owned(),
             }));
@@ -75,7 +78,7 @@ fn complete(required: &[(&str, &str)], key: &str, value: &str) -> String {
 }
 
 /// The smallest inventory with one more key.
-fn with(path: &str, value: &str) -> String {
+pub(super) fn with(path: &str, value: &str) -> String {
     let nodes = |first: &str| {
         format!(
             "nodes:\n  - {{name: db01, address: 192.168.13.45{first}}}\n  - {{name: db02, address: 192.168.13.46}}\n  \
@@ -176,7 +179,7 @@ fn pin(other: Option<(&str, &str)>) -> String {
 }
 
 /// The same inventory without the key.
-fn without(path: &str) -> String {
+pub(super) fn without(path: &str) -> String {
     if path == "balancer" {
         return MINIMAL.replace("192.168.13.48", "none");
     }

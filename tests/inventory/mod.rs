@@ -11,6 +11,7 @@ mod causes;
 pub(crate) mod corpus;
 mod effects;
 mod encodings;
+mod every_key;
 mod generated;
 mod hostile;
 mod import;
