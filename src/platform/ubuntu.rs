@@ -32,9 +32,9 @@ static NOBLE: Release = Release {
 static RESOLUTE: Release = Release {
     postgresql: &[18],
     haproxy: Version::new(3, 0, 11),
-    // Not looked up.
-    packaged_etcd: None,
-    packaged_patroni: None,
+    // Not looked up: these are the versions of Debian 13, which is older. On a host, the offered version counts.
+    packaged_etcd: Some(Version::new(3, 5, 16)),
+    packaged_patroni: Some(Version::new(4, 0, 7)),
     packaged_haproxy: Version::new(3, 2, 9),
     packaged_keepalived: Version::new(2, 3, 3),
     haproxy_runtime: &["libssl3t64", "libpcre2-8-0", "libpcre2-posix3", "libcrypt1", "libsystemd0"],
