@@ -233,7 +233,22 @@ const OF_COMMAND: &[(&str, &[&str], Phrase)] = &[
     ("backup", &["create", "new", "run", "start"], phrase!("Run `quorate backup now` to take a backup.")),
     ("node", &["list", "ls", "show", "status"], phrase!("Run `quorate status` to list the nodes.")),
     ("node", &["add", "join"], ADD_NODE),
+    (
+        "restore",
+        &["--table", "--tables", "-t", "--schema", "--into", "--output", "-o"],
+        phrase!(
+            "`quorate restore` replaces the whole cluster. To recover one table or database, see `quorate extract --help`."
+        ),
+    ),
+    ("restore", OTHER_TARGETS, RECOVERY_TARGETS),
+    ("extract", OTHER_TARGETS, RECOVERY_TARGETS),
 ];
+
+/// The recovery targets of PostgreSQL and pgBackRest.
+const OTHER_TARGETS: &[&str] =
+    &["--lsn", "--xid", "--name", "--set", "--type", "--target", "--target-time", "--target-lsn", "--target-xid"];
+const RECOVERY_TARGETS: Phrase =
+    phrase!("The recovery targets are `--time TIME`, `--before ID` for a transaction, and `--latest`.");
 
 /// Commands that pass the arguments after `--` to another program. clap's tip to use `--` is true for these alone.
 const PASS_ARGUMENTS: [&str; 2] = ["psql", "ssh"];
@@ -271,6 +286,13 @@ fn tip(error: &Error, command: &str) -> Option<Phrase> {
 pub(super) fn hint(error: &Error, command: &str) -> Option<Message> {
     if let Some(tip) = tip(error, command) {
         return Some(tip.to_message());
+    }
+    let has_values_with_spaces = matches!(command, "restore" | "extract");
+    let is_value = |word: &String| !word.starts_with('-');
+    if has_values_with_spaces && word(error, ContextKind::InvalidArg).as_ref().is_some_and(is_value) {
+        return Some(msg!(
+            "Put quotes around a value that contains spaces, as in `--time '2026-12-01 14:03:00+09:00'`."
+        ));
     }
     let closest = |kind| match error.get(kind)? {
         ContextValue::String(word) => Some(word),

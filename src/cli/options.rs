@@ -68,3 +68,9 @@ pub(super) fn number(text: &str, range: RangeInclusive<u32>) -> Result<u32, Inva
     let number = text.parse().ok().filter(|number| range.contains(number));
     number.ok_or_else(|| InvalidValue(msg!("expected an integer from {min} to {max}")))
 }
+
+/// Rejects an empty value, which an unset variable of a shell script leaves.
+pub(crate) fn not_blank(text: &str) -> Result<String, InvalidValue> {
+    let is_blank = text.trim().is_empty();
+    (!is_blank).then(|| text.to_owned()).ok_or_else(|| InvalidValue(quorate::message::msg!("the value is empty")))
+}

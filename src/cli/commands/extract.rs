@@ -3,6 +3,7 @@
 mod find;
 mod missing;
 mod recorded;
+mod values;
 
 use std::cell::RefCell;
 use std::path::PathBuf;
@@ -14,22 +15,18 @@ use quorate::cluster::{Cluster, NodeName, exit};
 use quorate::host::Fleet;
 use quorate::message::{Message, Phrase, msg, phrase, plural};
 use quorate::observe::{Events, ObserveError};
-use quorate::workflow::extract::{
-    self, Destination, Extracted, ExtractedTable, Extraction, NamedSource, OutputFile, WORKING_PREFIX,
-};
+use quorate::workflow::extract::{self, Destination, Extracted, ExtractedTable, Extraction, OutputFile};
 use quorate::workflow::restore::{INCOMPLETE_RECOVERY, Target, Wish};
 use serde_json::json;
 
+use self::values::{directory, name, new_name, output_file, source};
 use super::restore::{DEFAULT_TIMEOUT, point, timeline, timeout};
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
-use crate::cli::options::InvalidValue;
+use crate::cli::options::not_blank;
 use crate::cli::{help, output, progress, run_input};
 
 const VERB: &str = "extract";
-
-/// PostgreSQL cuts a longer name off.
-const NAME_BYTES: usize = 63;
 
 /// Options of `extract`.
 #[derive(Debug, clap::Args)]
@@ -66,22 +63,22 @@ pub(crate) struct Extract {
     #[arg(long, value_name = "DIR", value_parser = directory)]
     directory: Option<String>,
     /// Take the data from this database
-    #[arg(long, value_name = "NAME", value_parser = name, required_unless_present_any = ["release", "cancel"])]
+    #[arg(short, long, value_name = "NAME", value_parser = name, required_unless_present_any = ["release", "cancel"])]
     database: Option<String>,
     /// Take only this table, with its partitions; the option can be repeated
-    #[arg(long, value_name = "NAME")]
+    #[arg(short, long, value_name = "NAME", value_parser = not_blank)]
     table: Vec<String>,
     /// Write all that the cluster lacks of the tables: also their views, types and publications, and the foreign keys to them
     #[arg(long, requires_all = ["table", "output"], conflicts_with = "into")]
     dependents: bool,
     /// Write the data to this new file, which `pg_restore` reads
-    #[arg(long, value_name = "FILE", conflicts_with = "into")]
+    #[arg(short, long, value_name = "FILE", conflicts_with = "into")]
     output: Option<PathBuf>,
     /// Create a new database with this name in the cluster
     #[arg(long, value_name = "NAME", value_parser = new_name)]
     into: Option<String>,
     /// Run this query on the copy first and print its result; if the query fails, nothing is extracted
-    #[arg(long, value_name = "SQL")]
+    #[arg(long, value_name = "SQL", value_parser = not_blank)]
     show: Option<String>,
     /// Cancel the --show query after this time
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_TIMEOUT, value_parser = timeout, requires = "show")]
@@ -117,39 +114,6 @@ fn details() -> String {
             ("quorate extract --release db03", Phrase::EMPTY),
         ],
     )
-}
-
-fn name(text: &str) -> Result<String, InvalidValue> {
-    let is_valid = (1..=NAME_BYTES).contains(&text.len());
-    is_valid.then(|| text.to_owned()).ok_or_else(|| InvalidValue(msg!("expected a name of 1 to 63 bytes")))
-}
-
-fn directory(text: &str) -> Result<String, InvalidValue> {
-    let is_absolute = text.starts_with('/');
-    is_absolute.then(|| text.to_owned()).ok_or_else(|| InvalidValue(msg!("expected an absolute path on the node")))
-}
-
-/// `pg_dump` and `pg_upgrade` reject a database whose name has a line break.
-fn new_name(text: &str) -> Result<String, InvalidValue> {
-    if text.starts_with(WORKING_PREFIX) || text.contains(['\n', '\r']) {
-        return Err(InvalidValue(msg!(
-            "the name cannot begin with `{prefix}` or have a line break",
-            prefix = WORKING_PREFIX
-        )));
-    }
-    name(text)
-}
-
-fn source(context: &Context, text: &str) -> Result<NamedSource, Failure> {
-    let (node, directory) = match text.split_once(':') {
-        _ if text.starts_with('/') => (None, Some(text)),
-        Some((node, directory)) => (Some(node), Some(directory)),
-        None => (Some(text), None),
-    };
-    Ok(NamedSource {
-        node: node.map(|node| context.database_node(node)).transpose()?,
-        directory: directory.map(str::to_owned),
-    })
 }
 
 impl Extract {
@@ -265,8 +229,9 @@ pub(crate) fn run(context: &Context, verb: &Extract) -> Result<ExitCode, Failure
         existed
     } else {
         let mut extraction = verb.extraction(context)?;
+        let output = verb.output.as_deref().map(output_file).transpose()?;
         verb.resolve(context, cluster, &mut extraction)?;
-        if verb.find { search(context, cluster, &extraction) } else { take(context, cluster, &extraction) }?;
+        if verb.find { search(context, cluster, &extraction) } else { take(context, cluster, &extraction, output) }?;
         verb.into.is_some()
     };
     if context.json {
@@ -298,17 +263,12 @@ fn release(context: &Context, cluster: &Cluster, node: &NodeName) -> Result<bool
     Ok(was_held)
 }
 
-fn take(context: &Context, cluster: &Cluster, extraction: &Extraction) -> Result<(), Failure> {
-    let output = match &extraction.destination {
-        Some(Destination::File(path)) => Some(OutputFile::create(path).map_err(|error| match error.kind() {
-            std::io::ErrorKind::AlreadyExists => Failure::usage(
-                msg!("{path} already exists", path = path.display().to_string()),
-                msg!("Choose another path for `--output`, or delete the file."),
-            ),
-            _ => Failure::unwritable(path, &error),
-        })?),
-        Some(Destination::Database(_)) | None => None,
-    };
+fn take(
+    context: &Context,
+    cluster: &Cluster,
+    extraction: &Extraction,
+    output: Option<OutputFile>,
+) -> Result<(), Failure> {
     let command = recorded::command(VERB, std::env::args_os().map(|word| word.to_string_lossy().into_owned()));
     let operator = run_input::operator(&command, &quorate::inventory::read_text(&context.inventory)?);
     let (held, kept, shown) = (RefCell::new(None), RefCell::new(Vec::new()), RefCell::new(Ok(())));

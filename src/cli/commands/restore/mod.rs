@@ -20,6 +20,7 @@ use crate::cli::context::Context;
 use crate::cli::failure::Failure;
 use crate::cli::help;
 use crate::cli::options::InvalidValue;
+use crate::cli::options::not_blank;
 use crate::cli::workflow::WorkflowCommand;
 
 const DEFAULT_DATABASE: &str = "postgres";
@@ -109,10 +110,10 @@ fn details() -> String {
 #[derive(Debug, clap::Args)]
 struct CheckOptions {
     /// Run this query on the restored copy and print its result; if the query fails, the data is not replaced
-    #[arg(long, value_name = "SQL", conflicts_with_all = ["forget", "cancel"])]
+    #[arg(long, value_name = "SQL", value_parser = not_blank, conflicts_with_all = ["forget", "cancel"])]
     show: Option<String>,
     /// Run the --show query in this database
-    #[arg(long, value_name = "NAME", default_value = DEFAULT_DATABASE)]
+    #[arg(short, long, value_name = "NAME", value_parser = not_blank, default_value = DEFAULT_DATABASE)]
     database: String,
     /// Cancel the --show query after this time
     #[arg(long, value_name = "DURATION", default_value = DEFAULT_TIMEOUT, value_parser = timeout, requires = "show")]
