@@ -91,7 +91,13 @@ async fn write_start(run: &Run<'_>, run_id: &str, generation: Option<u32>) -> Re
     let actions = plan.actions.iter().map(|action| action.id.clone()).collect();
     let sensitive = plan::sensitive(plan, &run.observation.hosts);
     let sensitive = sensitive.iter().map(|change| change.to_message().english().to_owned()).collect();
-    write(run, &[start_record(operator, run_id, generation, actions, sensitive)]).await
+    let mut record = start_record(operator, run_id, generation, actions, sensitive);
+    let former =
+        plan::applied(&run.observation.hosts).filter(|last| generation.is_some() && !last.inventory.is_empty());
+    if let (Record::Begin { changes, .. }, Some(former)) = (&mut record, former) {
+        *changes = crate::observe::key_changes(&former.inventory, &operator.inventory);
+    }
+    write(run, &[record]).await
 }
 
 pub(crate) fn start_record(
@@ -110,6 +116,7 @@ pub(crate) fn start_record(
         generation,
         actions,
         sensitive,
+        changes: Vec::new(),
     }
 }
 

@@ -25,6 +25,8 @@ pub struct PastRun {
     pub actions: usize,
     /// What of that was asked for on its own, such as another password: a sentence each.
     pub sensitive: Vec<String>,
+    /// The keys of the inventory that it changed, or was to change.
+    pub changes: Vec<super::journal::KeyChange>,
     /// How it ended.
     pub result: Ending,
     /// Its exit code, if it said one.
@@ -112,6 +114,7 @@ fn unknown(run: &str) -> PastRun {
         generation: None,
         actions: 0,
         sensitive: Vec::new(),
+        changes: Vec::new(),
         result: Ending::Interrupted,
         exit: None,
         reason: None,
@@ -149,11 +152,12 @@ impl PastRun {
 
     fn take(&mut self, host: &NodeName, record: &Record) {
         match record {
-            Record::Begin { at, who, command, generation, actions, sensitive, .. } => {
+            Record::Begin { at, who, command, generation, actions, sensitive, changes, .. } => {
                 self.at.clone_from(at);
                 self.who.clone_from(who);
                 self.command.clone_from(command);
                 self.sensitive.clone_from(sensitive);
+                self.changes.clone_from(changes);
                 (self.generation, self.actions) = (*generation, actions.len());
             }
             Record::Action { at, .. } => self.moment(at),
@@ -196,6 +200,7 @@ mod tests {
             generation: Some(generation),
             actions: vec!["db01/haproxy/reload".into()],
             sensitive: Vec::new(),
+            changes: Vec::new(),
         }
     }
 

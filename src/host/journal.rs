@@ -31,6 +31,9 @@ pub enum Record {
         /// What of it was asked for on its own, such as another password: a sentence each.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         sensitive: Vec<String>,
+        /// The keys of the inventory that it changes.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        changes: Vec<KeyChange>,
     },
     /// One of its actions.
     Action {
@@ -65,6 +68,17 @@ pub enum Record {
         /// Whether all of it could be.
         ok: bool,
     },
+}
+
+/// One key of the inventory that a run changes. Passwords in its values are hidden.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyChange {
+    /// The path of the key, such as `postgresql.parameters.work_mem`.
+    pub key: String,
+    /// The previous value; `null` if the key was not set.
+    pub from: serde_json::Value,
+    /// The new value; `null` if the key is removed.
+    pub to: serde_json::Value,
 }
 
 /// How far an action is.
@@ -155,6 +169,7 @@ mod tests {
                 generation: None,
                 actions: vec!["db01/x/reload".into()],
                 sensitive: vec!["the role `app` changes".into()],
+                changes: Vec::new(),
             };
             assert!(machine.run(&append([&begin, &action(1)])).success());
             let journal = machine.path("/var/lib/quorate/journal");

@@ -3,14 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
+use serde_json::Value;
 
 use super::error::ObserveError;
 use crate::cluster::{Cluster, NodeName};
+use crate::component::{self, masking};
 use crate::host::generations::{self, Generation};
-use crate::host::{Fleet, Holder, Host, HostError, Output, PastRun, journal, look, runs, split_answers};
+use crate::host::journal::KeyChange;
+use crate::host::{Ending, Fleet, Holder, Host, HostError, Output, PastRun, journal, look, runs, split_answers};
+use crate::plan::key_value;
 
 /// The number of journal lines to read. It is more than a host keeps.
 pub(super) const JOURNAL_LINES: u32 = 10_000;
+/// The history stores a list in full up to this number of items.
+const LONG_LIST: usize = 50;
 
 /// The history of a cluster, merged from the hosts that responded.
 #[derive(Debug)]
@@ -21,8 +27,6 @@ pub struct History {
     pub current: Option<u32>,
     /// The generations that all these hosts store.
     pub kept: Vec<u32>,
-    /// The inventory of each kept generation that could be read.
-    pub inventories: BTreeMap<u32, String>,
     /// The hosts that did not respond.
     pub unreachable: BTreeMap<NodeName, HostError>,
 }
@@ -60,9 +64,44 @@ pub async fn history(cluster: &Cluster) -> Result<History, ObserveError> {
     for (name, records) in extractions {
         journals.entry(name).or_default().extend(records);
     }
-    let runs = runs(&journals, &running);
+    let mut runs = runs(&journals, &running);
+    // Earlier releases did not record the changes, so they are known only while both generations are stored.
+    let recorded: BTreeSet<_> = runs.iter().filter(|run| !run.changes.is_empty()).map(|run| run.generation).collect();
+    for run in runs.iter_mut().filter(|run| run.result == Ending::Ok && !recorded.contains(&run.generation)) {
+        let pair =
+            run.generation.and_then(|number| inventories.get(&number.checked_sub(1)?).zip(inventories.get(&number)));
+        run.changes = pair.map(|(former, text)| key_changes(former, text)).unwrap_or_default();
+    }
     let current = generations.iter().map(|generation| generation.number).max();
-    Ok(History { runs, current, kept, inventories, unreachable })
+    Ok(History { runs, current, kept, unreachable })
+}
+
+/// Compares two inventories for the run history. A long list keeps only the items that differ.
+pub fn key_changes(former: &str, text: &str) -> Vec<KeyChange> {
+    let change = |(key, texts): (String, [Vec<String>; 2])| {
+        let [mut from, mut to] = texts.map(|texts| key_value(&key, &texts));
+        if let (Value::Array(from), Value::Array(to)) = (&mut from, &mut to)
+            && from.len().max(to.len()) > LONG_LIST
+        {
+            let [old, new] = [&*from, &*to].map(|items| items.iter().map(Value::to_string).collect::<BTreeSet<_>>());
+            from.retain(|item| !new.contains(&item.to_string()));
+            to.retain(|item| !old.contains(&item.to_string()));
+        }
+        hide_passwords(&key, &mut from);
+        hide_passwords(&key, &mut to);
+        KeyChange { key, from, to }
+    };
+    component::changes("inventory.yml", former, text).into_iter().map(change).collect()
+}
+
+/// A command or a `pg_hba.conf` rule can contain a password, and `apply --forget-old` does not rewrite the history.
+fn hide_passwords(key: &str, value: &mut Value) {
+    match value {
+        Value::String(text) => *text = masking::text(key.rsplit('.').next().unwrap_or(key), text),
+        Value::Array(items) => items.iter_mut().for_each(|item| hide_passwords(key, item)),
+        Value::Object(entries) => entries.iter_mut().for_each(|(key, item)| hide_passwords(key, item)),
+        _ => {}
+    }
 }
 
 /// Reads the inventories of some generations from one host that stores them.

@@ -49,7 +49,7 @@ pub(crate) use event::millis;
 pub use event::{Event, Events, Moved, StopSwitch, Transfer};
 pub use healthy::wait_until_healthy;
 pub use held_secrets::held_secrets;
-pub use history::{History, history};
+pub use history::{History, history, key_changes};
 pub use inventories::Inventories;
 pub use observation::Observation;
 pub use outdated::{Outdated, UndoneChange, differing_keys};

@@ -1,10 +1,10 @@
 //! The history of a cluster as a table: newest run first, and what one can go back to.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::change::{KeyChanges, controls_access, key};
+use super::change::{controls_access, key};
 use super::{Style, plain};
+use crate::host::journal::KeyChange;
 use crate::host::{Ending, PastRun, Undone};
 use crate::message::{Message, Phrase, msg, phrase, plural};
 
@@ -23,15 +23,8 @@ const SPARED: [usize; 3] = [6, 2, 0];
 /// How many changed keys of an inventory are shown for a run.
 const CHANGES: usize = 6;
 
-/// The table with its last line. `current` is the generation that is live, `kept` those that a rollback can go to, `changed`
-/// what each of them changed in the inventory.
-pub fn history(
-    runs: &[PastRun],
-    current: Option<u32>,
-    kept: &[u32],
-    changed: &BTreeMap<u32, KeyChanges>,
-    style: Style,
-) -> String {
+/// The table with its last line. `current` is the generation that is live, `kept` those that a rollback can go to.
+pub fn history(runs: &[PastRun], current: Option<u32>, kept: &[u32], style: Style) -> String {
     let head = HEAD.map(|title| style.translate(title));
     let rows: Vec<[String; 7]> = runs.iter().map(|run| row(run, current, kept, style)).collect();
     let mut widths = [0; 7];
@@ -57,12 +50,7 @@ pub fn history(
             _ => cell,
         };
         let _ = writeln!(text, "{}", line(cells, &widths, painted));
-        let changed = run.generation.filter(|_| run.result == Ending::Ok).and_then(|number| changed.get(&number));
-        for more in details(run)
-            .iter()
-            .map(|note| style.translate(note))
-            .chain(changed.into_iter().flat_map(|changed| changes(changed, style)))
-        {
+        for more in details(run).iter().map(|note| style.translate(note)).chain(changes(&run.changes, style)) {
             for line in style.lines(widths.first().copied().unwrap_or(0) + 2, &plain(&more)) {
                 let _ = writeln!(text, "{}", style.faint(line));
             }
@@ -75,10 +63,12 @@ pub fn history(
 }
 
 /// Returns the lines for the changes of an inventory. Access rules are always listed in full.
-fn changes(changed: &KeyChanges, style: Style) -> Vec<String> {
+fn changes(changed: &[KeyChange], style: Style) -> Vec<String> {
     let lines = |access: bool| {
-        let keys = changed.iter().filter(move |(name, _)| controls_access(name) == access);
-        keys.flat_map(|(name, values)| key(name, values)).map(move |line| style.translate(line))
+        let texts = |value: &serde_json::Value| (!value.is_null()).then(|| value.to_string()).into_iter().collect();
+        let keys = changed.iter().filter(move |change| controls_access(&change.key) == access);
+        let lines = keys.flat_map(move |change| key(&change.key, &[&change.from, &change.to].map(texts)));
+        lines.map(move |line| style.translate(line))
     };
     let others: Vec<String> = lines(false).collect();
     let more = (others.len() > CHANGES).then(|| {
@@ -202,6 +192,7 @@ mod tests {
             generation: Some(generation),
             actions: 3,
             sensitive: Vec::new(),
+            changes: Vec::new(),
             result,
             exit: Some(0),
             reason: None,
@@ -215,7 +206,7 @@ mod tests {
     fn a_long_command_is_shown_below_its_row() {
         let command = "restore --time '2026-12-01 14:03:00+09' --show='SELECT count(*) FROM orders'";
         let runs = [PastRun { command: command.to_owned(), ..run("79", 1, Ending::Ok) }];
-        let text = history(&runs, Some(1), &[1], &BTreeMap::new(), Style::default());
+        let text = history(&runs, Some(1), &[1], Style::default());
         let lines: Vec<&str> = text.lines().collect();
         assert!(lines[1].len() < 80 && lines[1].contains(" restore "), "{text}");
         assert_eq!(lines[2].trim(), command);
@@ -234,7 +225,7 @@ mod tests {
         let cut = PastRun { exit: None, seconds: None, ..run("8c", 3, Ending::Interrupted) };
         let second = PastRun { sensitive: vec![password], ..run("8a", 2, Ending::Ok) };
         let runs = [cut, failed, second, run("79", 1, Ending::Ok)];
-        let text = history(&runs, Some(2), &[1, 2], &BTreeMap::new(), Style::default());
+        let text = history(&runs, Some(2), &[1, 2], Style::default());
         assert_eq!(
             text,
             "RUN  STARTED (UTC)     USER     COMMAND  GENERATION     RESULT            TIME\n\
@@ -248,12 +239,12 @@ mod tests {
              configuration generation 2 is current; earlier generations: 1; to return to one, run for example `quorate rollback 1`\n"
         );
         assert!(
-            history(&runs, Some(2), &[1, 2], &BTreeMap::new(), Style { color: true, ..Style::default() })
+            history(&runs, Some(2), &[1, 2], Style { color: true, ..Style::default() })
                 .contains("\u{1b}[32msucceeded\u{1b}[0m")
         );
         assert!(last(None, &[]).english().contains("no configuration generation"));
         let japanese = Style { language: Language::Japanese, ..Style::default() };
-        let text = history(&runs, Some(2), &[1, 2], &BTreeMap::new(), japanese);
+        let text = history(&runs, Some(2), &[1, 2], japanese);
         for part in [
             "実行 ID",
             "中断",

@@ -31,7 +31,7 @@ impl Site {
         let cluster = common::shaped(common::SEPARATE_PROXIES, &format!("vip: 192.168.13.48\n{keys}"));
         let mut bench = Bench::new();
         bench.cluster = Cluster { secrets_file: directory.path().join("secrets.yml"), ..cluster };
-        bench.secrets = inventory::placeholder_secrets(&bench.cluster).unwrap();
+        bench.secrets = inventory::placeholder_secrets([&bench.cluster]).unwrap();
         bench.dcs = bench.fill();
         Self { bench, _directory: directory }
     }

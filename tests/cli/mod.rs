@@ -6,4 +6,5 @@ mod drill;
 mod json_records;
 mod lab_program;
 mod remedies;
+mod slips;
 mod yes;

@@ -236,6 +236,7 @@ impl Removing<'_> {
             generation: None,
             actions: self.seen.removal.steps.iter().map(|step| step.id.clone()).collect(),
             sensitive: Vec::new(),
+            changes: Vec::new(),
         };
         self.write(&[record]).await
     }

@@ -1,12 +1,10 @@
 //! `quorate history`.
 
-use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use quorate::component;
 use quorate::message::{msg, phrase};
 use quorate::observe;
-use quorate::report::{self, KeyChanges};
+use quorate::report;
 use serde_json::json;
 
 use crate::cli::context::Context;
@@ -30,7 +28,7 @@ fn details() -> String {
 /// Shows which runs changed the cluster.
 pub(crate) fn run(context: &Context, _: &History) -> Result<ExitCode, Failure> {
     let cluster = context.cluster_to_ask()?;
-    let observe::History { runs, current, kept, inventories, unreachable } =
+    let observe::History { runs, current, kept, unreachable } =
         signals::block_on(async { Ok(observe::history(&cluster).await?) })?;
     if context.json {
         let mut lines = context.json_lines("history")?;
@@ -44,17 +42,10 @@ pub(crate) fn run(context: &Context, _: &History) -> Result<ExitCode, Failure> {
     } else if runs.is_empty() {
         context.remark(msg!("the history is empty: no run has changed this cluster yet"));
     } else {
-        output::print(&report::history(&runs, current, &kept, &changed(&inventories), context.out));
+        output::print(&report::history(&runs, current, &kept, context.out));
     }
     for error in unreachable.values() {
         context.warning(msg!("{error}; the history was read from the other hosts"));
     }
     Ok(ExitCode::SUCCESS)
-}
-
-/// Returns the inventory changes of each generation whose predecessor is also stored.
-fn changed(inventories: &BTreeMap<u32, String>) -> BTreeMap<u32, KeyChanges> {
-    let before = |number: &u32| inventories.get(&number.checked_sub(1)?);
-    let pairs = inventories.iter().filter_map(|(number, text)| Some((*number, before(number)?, text)));
-    pairs.map(|(number, former, text)| (number, component::changes("inventory.yml", former, text))).collect()
 }
