@@ -123,7 +123,7 @@ pub struct Locale {
 }
 
 impl Locale {
-    fn new(provider: LocaleProvider, name: Option<&str>, encoding: Encoding) -> Self {
+    pub(crate) fn new(provider: LocaleProvider, name: Option<&str>, encoding: Encoding) -> Self {
         let neutral = if encoding == Encoding::UTF8 { "C.UTF-8" } else { "C" }.to_owned();
         let (libc, icu) = match (provider, name.map(LocaleName::of)) {
             (LocaleProvider::Icu, _) => (neutral, Some(name.unwrap_or("und").replace('_', "-"))),

@@ -37,9 +37,9 @@ pub fn new_secrets(keys: &[String]) -> Result<String, SecretError> {
 ///
 /// # Errors
 /// [`SecretError::Random`] if the operating system has no random bytes.
-pub fn placeholder_secrets(cluster: &Cluster) -> Result<Secrets, SecretError> {
+pub fn placeholder_secrets<'a>(clusters: impl IntoIterator<Item = &'a Cluster>) -> Result<Secrets, SecretError> {
     let mut secrets = Secrets::default();
-    for (name, _) in sources(cluster) {
+    for (name, _) in clusters.into_iter().flat_map(sources) {
         // An S3 login has the form `ID:SECRET`, and only the secret is hidden in rendered files.
         let value = if name == SecretName::BackupLogin { format!("ACCESS_KEY_ID:{}", random()?) } else { random()? };
         secrets.insert(name, Secret::new(value));

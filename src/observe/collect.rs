@@ -5,19 +5,17 @@ use std::collections::BTreeMap;
 
 use tokio::time::Instant;
 
-use super::fitness::{
-    by_what_they_are, facts, facts_of_the_fit, older_template, one_system, unknown_versions, unreadable,
-};
+use super::fitness::{by_what_they_are, facts, facts_of_the_fit, one_system, unreadable};
 use super::observation::evaluate;
 use super::probe::{self, Depth};
 use super::surveys::ask_first;
-use super::{Events, Observation, ObserveError, RunContext, archive_mode, damage, logins, renewal, startup};
-use crate::cluster::{Cluster, Daemon, Facts, NodeName, NodeRole, Renewal, Standing};
-use crate::component::{self, Desired, DesiredNode, Inputs, postgresql, rules};
-use crate::health::{Finding, Level, Probes, QueryResult, Scope, Unit};
+use super::{Events, Observation, ObserveError, RunContext, archive_mode, damage, detours, startup};
+use crate::cluster::{Cluster, Facts, NodeName, NodeRole, Standing};
+use crate::component::{self, Desired, DesiredNode, Inputs, postgresql};
+use crate::health::{ClusterState, Finding, Level, Probes, QueryResult, Scope, Unit};
 use crate::host::{Command, Fleet, HostError, Output, split_answers};
 use crate::message::{ToMessage, msg};
-use crate::plan::{self, HostView, Hosts, IntermediateStage, PackageVersions, Plan, PlanInputs};
+use crate::plan::{self, HostView, Hosts, PackageVersions};
 use crate::verify;
 
 /// The hosts that did not respond, each with its error. Their state is unknown.
@@ -70,83 +68,9 @@ pub(crate) async fn observe_with(
         Extent::WithoutWrite => Depth::Contents,
         Extent::Everything => Depth::Everything,
     };
-    let (mut observation, mut absent) = observe_hosts(context, fleet, events, depth, Unfit::Refused, offered).await?;
-    let unknown = unknown_versions(context, &observation);
-    if !unknown.is_empty() {
-        return Err(ObserveError::Refused(unknown));
-    }
-    // A step on the way is looked at once more under the lock; its files are meant to disagree.
-    let unfit = older_template(&observation.desired).filter(|_| !context.cluster.api_turns);
-    let mut part = None;
-    let mut done = Vec::new();
-    // No intermediate step leads on from services that are not quorate's, which an adoption replaces.
-    let is_installed = observation.states().any(|state| state.owner.is_some());
-    // All kinds of detour at once, at most.
-    for _ in (0..6).filter(|_| is_installed) {
-        let so_far = part.as_ref().unwrap_or(context.cluster);
-        let renewal = renewal::next(context, so_far, &observation)?;
-        let way = first_part(so_far, &observation.plan, renewal, done.contains(&IntermediateStage::Checks))
-            .or_else(|| logins::first(so_far, &observation, &done));
-        let Some((cluster, detour)) = way else { break };
-        let first =
-            observe_hosts(&RunContext { cluster: &cluster, ..*context }, fleet, events, depth, Unfit::Refused, offered)
-                .await?;
-        // The first step is done; or some members have taken the second one already, which nobody does before that. Who is away still asks, and is
-        // asked, in the former way alone.
-        let ready = !first.0.plan.changes_routes() || first.0.plan.touches(rules::TURNS_API);
-        if detour == IntermediateStage::Checks && ready && fleet.left_out().is_empty() {
-            done.push(detour);
-            continue;
-        }
-        // Who is away can't be asked for a certificate that it may not show.
-        let all_can = fleet.left_out().is_empty() || !so_far.own_roles_are_certified();
-        if all_can && logins::is_behind(detour, &first.0) {
-            done.push(detour);
-            continue;
-        }
-        (observation, absent) = first;
-        observation.detour = Some(detour);
-        part = Some(cluster);
-    }
-    if observation.detour.is_none() && observation.plan.refused.is_empty() {
-        observation.plan.refused = renewal::refusals(&observation);
-    }
-    let unsigned = renewal::lost_key_refusals(context, part.as_ref().unwrap_or(context.cluster), &observation);
-    observation.plan.refused.extend(unsigned);
-    observation.plan.refused.extend(unfit);
-    observation.part = part;
-    if absent.is_empty() { Ok(observation) } else { Err(ObserveError::Hosts(absent.into_values().collect())) }
-}
-
-/// Returns the configuration for the first step, if the change needs an intermediate one.
-fn first_part(
-    cluster: &Cluster,
-    plan: &Plan,
-    renewal: Renewal,
-    asked_both_ways: bool,
-) -> Option<(Cluster, IntermediateStage)> {
-    let mut first = cluster.clone();
-    if cluster.renewal != renewal {
-        first.renewal = renewal;
-        let trusted = renewal == Renewal::Trusted;
-        return Some((
-            first,
-            if trusted { IntermediateStage::Authorities } else { IntermediateStage::NewCertificates },
-        ));
-    }
-    let checks = !cluster.api_turns && !asked_both_ways && plan.touches(rules::TURNS_API);
-    first.api_turns |= checks;
-    if !cluster.tls_turns && plan.locks_out() {
-        first.tls_turns = true;
-        return Some((first, IntermediateStage::Certificates));
-    }
-    if checks {
-        return Some((first, IntermediateStage::Checks));
-    }
-    let detour = plan.detour()?;
-    let IntermediateStage::Version { component, first: version, .. } = detour else { return None };
-    first.ask_for(Daemon::of(component)?, version);
-    Some((first, detour))
+    let look =
+        async |context: &RunContext<'_>| observe_hosts(context, fleet, events, depth, Unfit::Refused, offered).await;
+    Box::pin(detours::first_stage(context, fleet.left_out().is_empty(), look)).await
 }
 
 /// Observes the hosts that respond, and returns all findings. A host that does not respond is a finding and not an error.
@@ -259,23 +183,31 @@ async fn observe_hosts(
     cluster_state.migration =
         Box::pin(super::source::before_installation(context.cluster, fleet, &hosts)).await.map(Box::new);
     Box::pin(super::releases::decide(context, fleet, events, &mut hosts, &mut cluster_state, &mut desired)).await?;
-    archive_mode::keep(context, &hosts, &cluster_state, &mut desired)?;
-    // Some parameters follow the smallest host, which may be the absent one: they stay as they are.
-    desired.dcs = match plan::applied(&hosts) {
-        Some(applied) => postgresql::as_applied(context.cluster, desired.dcs, &applied.settings, complete),
-        None if complete => desired.dcs,
-        None => serde_json::Value::Null,
-    };
-    super::retained::extensions(context.cluster, &hosts, &cluster_state, &mut desired);
+    adjust_to_cluster(context, &hosts, &cluster_state, complete, &mut desired)?;
     absent.extend(read_differing(fleet, events, &desired, &mut hosts).await?);
     damage::replace(context.cluster, &desired, &mut hosts);
     let health = if depth > Depth::Plan { evaluate(context, &desired, &probes, Scope::Everything) } else { Vec::new() };
     drop(probes);
-    let situation =
-        PlanInputs { cluster: context.cluster, desired: &desired, hosts: &hosts, cluster_state: &cluster_state };
-    let plan = Plan::make(situation);
-    let command = plan::admission::Command::Apply;
-    Ok((Observation { hosts, desired, cluster_state, health, plan, command, detour: None, part: None, began }, absent))
+    Ok((Observation::planned(context, hosts, desired, cluster_state, health, began), absent))
+}
+
+/// Keeps the parts of the target state that depend on what the cluster already has. `complete`: the facts of all hosts are known.
+pub(super) fn adjust_to_cluster(
+    context: &RunContext<'_>,
+    hosts: &Hosts,
+    state: &ClusterState,
+    complete: bool,
+    desired: &mut Desired,
+) -> Result<(), ObserveError> {
+    archive_mode::keep(context, hosts, state, desired)?;
+    // Some parameters follow the smallest host, which may be the absent one: they stay as they are.
+    desired.dcs = match plan::applied(hosts) {
+        Some(applied) => postgresql::as_applied(context.cluster, desired.dcs.take(), &applied.settings, complete),
+        None if complete => desired.dcs.take(),
+        None => serde_json::Value::Null,
+    };
+    super::retained::extensions(context.cluster, hosts, state, desired);
+    Ok(())
 }
 
 /// Returns all answers, or all failures.

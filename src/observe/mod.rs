@@ -6,9 +6,11 @@
 
 mod admission;
 mod archive_mode;
+mod assumed;
 mod certificates;
 mod collect;
 mod damage;
+mod detours;
 mod error;
 mod event;
 pub mod existing;
@@ -40,6 +42,7 @@ mod tls;
 mod watch;
 
 pub(crate) use admission::{admit, admit_in, brief_state};
+pub use assumed::AssumedCluster;
 pub use certificates::certificates;
 pub(crate) use collect::observe_with;
 pub use collect::{Extent, all_or_error, observe, verify};

@@ -38,6 +38,29 @@ pub struct Observation {
 }
 
 impl Observation {
+    /// Plans `apply` for the state of the hosts.
+    pub(super) fn planned(
+        context: &RunContext<'_>,
+        hosts: Hosts,
+        desired: Desired,
+        cluster_state: ClusterState,
+        health: Vec<Finding>,
+        began: Instant,
+    ) -> Self {
+        let plan = Plan::make(PlanInputs {
+            cluster: context.cluster,
+            desired: &desired,
+            hosts: &hosts,
+            cluster_state: &cluster_state,
+        });
+        Self { hosts, desired, cluster_state, health, plan, command: Command::Apply, detour: None, part: None, began }
+    }
+
+    /// As [`Observation::permitted`], for the checks that need no host.
+    pub fn permitted_change(&self, context: &RunContext<'_>) -> Result<(), ObserveError> {
+        refuse(context, self.checks(context).of_change())
+    }
+
     /// Whether the preflight permits to go on.
     ///
     /// # Errors

@@ -7,6 +7,7 @@ mod action;
 pub mod admission;
 pub mod adoption;
 mod altered;
+mod assumed;
 mod auth;
 mod chunked_requests;
 mod cold_start;

@@ -5,14 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate::cluster::{ClientNetwork, Cluster, ComponentName, Facts, Node, NodeName, NodeRole, Secrets, Version};
 use quorate::component::{DataFolders, Desired, DesiredNode, Inputs, Templates, desired, postgresql};
 use quorate::health::{ClusterState, Survey, Voters};
-use quorate::plan::{
-    Action, Applied, Entry, HostView, Hosts, LiveFiles, ObservedNode, Plan, PlanInputs, UnitState, role_mark,
-};
+use quorate::plan::{Action, Applied, HostView, Hosts, LiveFiles, ObservedNode, Plan, PlanInputs, role_mark};
 
 use super::{cluster, debian, facts, postgres, secrets};
 
-/// When everything was written, and when every process started.
-pub(crate) const WRITTEN: f64 = 1000.0;
+/// When every process of `ObservedNode::assumed` has started.
 pub(crate) const STARTED: f64 = 2000.0;
 /// Between the two hosts' looks: who leads, who holds what.
 pub(crate) const LEADER: &str = "db01";
@@ -174,10 +171,7 @@ impl Look {
         self.data = cluster.nodes.iter().map(|node| (node.name.clone(), folders_of(&cluster, node))).collect();
         let mut look = self.wants(|look| look.cluster = cluster);
         for (name, wanted) in &look.desired.nodes {
-            let node = look.nodes.entry(name.clone()).or_default();
-            for service in &wanted.services {
-                node.units.entry(service.unit.clone()).or_insert_with(|| unit("not-found", "inactive", "", 0.0));
-            }
+            look.nodes.entry(name.clone()).or_default().add_missing_units(wanted);
         }
         look
     }
@@ -216,52 +210,7 @@ pub(crate) fn all_like(cluster: &Cluster, survey: &Survey) -> Hosts {
 
 /// A host on which everything is as desired.
 pub(crate) fn observed(wanted: &DesiredNode) -> ObservedNode {
-    let entry = |owner: &str, group: &str, mode, folder| Entry {
-        owner: owner.to_owned(),
-        group: group.to_owned(),
-        mode,
-        folder,
-        modified: WRITTEN,
-    };
-    let mut node = ObservedNode { owner: Some("ha".to_owned()), ..ObservedNode::default() };
-    for file in &wanted.files {
-        node.entries.insert(file.path.clone(), entry(&file.owner, &file.group, file.mode, false));
-        node.sums.insert(file.path.clone(), file.content.sha256());
-    }
-    for folder in &wanted.directories {
-        node.entries.insert(folder.path.clone(), entry(&folder.owner, &folder.group, folder.mode, true));
-    }
-    node.accounts.extend(wanted.accounts.iter().map(|account| account.name.clone()));
-    node.packages.extend(wanted.packages.iter().cloned());
-    for program in &wanted.programs {
-        node.programs.insert(program.root.clone(), "0".repeat(64));
-        node.links.extend(program.links.iter().map(|(link, to)| (link.clone(), format!("{}/{to}", program.root))));
-    }
-    for service in &wanted.services {
-        let program = wanted.programs.iter().find(|program| program.component == service.component);
-        let unit = UnitState {
-            program: program.map(|program| format!("{}/bin/x", program.root)).unwrap_or_default(),
-            ..unit("loaded", "active", "enabled", STARTED)
-        };
-        node.units.insert(service.unit.clone(), unit);
-    }
-    for told in &wanted.reload_only_services {
-        node.units.insert(told.unit.clone(), unit("loaded", "active", "enabled", STARTED));
-    }
-    for masked in &wanted.masked {
-        node.units.insert(masked.clone(), unit("masked", "inactive", "masked", 0.0));
-    }
-    node
-}
-
-fn unit(load: &str, active: &str, enabled: &str, started: f64) -> UnitState {
-    UnitState {
-        load: load.to_owned(),
-        active: active.to_owned(),
-        enabled: enabled.to_owned(),
-        started,
-        ..UnitState::default()
-    }
+    ObservedNode { identity: BTreeMap::new(), ..ObservedNode::assumed(wanted, "ha") }
 }
 
 /// The ids of a plan's actions, in order.

@@ -24,7 +24,19 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("artifact", &["cluster", "component"]),
     (
         "observe",
-        &["artifact", "cluster", "component", "existing", "health", "host", "plan", "platform", "protocol", "verify"],
+        &[
+            "artifact",
+            "cluster",
+            "component",
+            "existing",
+            "health",
+            "host",
+            "inventory",
+            "plan",
+            "platform",
+            "protocol",
+            "verify",
+        ],
     ),
     (
         "apply",

@@ -165,7 +165,7 @@ pub(super) fn roles(cluster: &Cluster, database: &Database) -> BTreeMap<String, 
 }
 
 /// The roles that quorate cares for, and what each may do; `None`: that is nobody's business.
-fn expected(cluster: &Cluster) -> Vec<(&str, [Option<bool>; 7])> {
+pub(super) fn expected(cluster: &Cluster) -> Vec<(&str, [Option<bool>; 7])> {
     let plain =
         |replication, createdb, createrole| [true, true, false, replication, false, createdb, createrole].map(Some);
     let mut roles = vec![

@@ -1,6 +1,7 @@
 //! PostgreSQL: its parameters and host rules (both reach it through Patroni), its packages and masked units, its roles.
 
 mod access;
+mod assumed;
 mod databases;
 mod defaults;
 mod deviation;
@@ -27,6 +28,7 @@ mod tablespaces;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+pub use assumed::assumed_server;
 pub use deviation::{Deviation, deviations, login_rules, wrong_roles};
 pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_after_installation, lost_by_copy, lost_by_promotion};
 pub use grants::{grants_sql, pending_grants};

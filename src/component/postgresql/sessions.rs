@@ -90,6 +90,16 @@ fn given(cluster: &Cluster) -> impl Iterator<Item = Given<'_>> {
     declared.chain(exemptions(cluster).flat_map(exempt))
 }
 
+/// Returns the settings that the inventory gives to roles and databases.
+pub(super) fn given_settings(cluster: &Cluster) -> impl Iterator<Item = Own> {
+    given(cluster).map(|Given { role, database, name, value }| Own {
+        database: database.to_owned(),
+        role: role.to_owned(),
+        name: name.to_owned(),
+        value: value.to_string(),
+    })
+}
+
 /// The roles and databases whose sessions don't begin with what the inventory gives them, each with what is wrong.
 pub(super) fn deviations(cluster: &Cluster, database: &Database) -> impl Iterator<Item = (String, Message)> {
     let settings: BTreeMap<Key<'_>, &Own> = database.own.iter().map(|own| (key(own), own)).collect();

@@ -141,18 +141,24 @@ impl Preflight<'_> {
         let admission = self.admission(Command::Apply);
         let moment = if admission.is_refused_by_workflow() { Vec::new() } else { self.moment() };
         findings.extend(admission.refusals.into_iter().chain(moment));
-        findings.extend(self.taken_out());
-        findings.extend(self.shape());
-        findings.extend(self.moved());
-        findings.extend(self.objects());
-        findings.extend(self.slots());
-        findings.extend(self.tablespace_changes());
+        findings.extend(self.members_and_objects());
         findings.extend(component::checks::runtime::report(self.plan.into_iter().flat_map(|plan| &plan.runtime)));
         if let Some(desired) = self.desired {
             findings.extend(super::bad_versions_planned(self.cluster, desired, self.hosts, self.cluster_state));
             findings.extend(super::untested_versions(self.cluster, desired, self.hosts));
         }
         findings
+    }
+
+    /// Returns the findings that follow from the change of the inventory, whatever the hosts are.
+    pub fn of_change(&self) -> Vec<Finding> {
+        let of_nodes =
+            self.cluster.nodes.iter().flat_map(|node| self.changes(node).into_iter().chain(self.identity(node)));
+        of_nodes.chain(self.site()).chain(self.delayed_replicas()).chain(self.members_and_objects()).collect()
+    }
+
+    fn members_and_objects(&self) -> Vec<Finding> {
+        [self.taken_out(), self.shape(), self.moved(), self.objects(), self.slots(), self.tablespace_changes()].concat()
     }
 
     /// Returns why a host can't hold the cluster at all, whatever is installed there.

@@ -24,9 +24,8 @@ impl Preflight<'_> {
             let hint = msg!("Add the section `site` to the current inventory, and apply that first.");
             return Some(refuse(msg!("the inventory of the other site is unknown"), hint));
         }
-        let sites = state.sites.as_ref()?;
         if plan.bootstrap.is_some() {
-            return self.unfit_source(&sites.other);
+            return self.unfit_source(&state.sites.as_ref()?.other);
         }
         if plan.touches(rules::TURNS_API) || self.cluster.api_turns || self.cluster.tls_turns {
             let hint = msg!(
@@ -34,6 +33,7 @@ impl Preflight<'_> {
             );
             return Some(refuse(msg!("TLS cannot be enabled or disabled in a cluster with two sites"), hint));
         }
+        let sites = state.sites.as_ref()?;
         let conflict = conflict(sites).map(|finding| Finding { id: ID, ..finding });
         conflict
             .or_else(|| limit_out_of_order(plan, state.is_standby, &sites.other))

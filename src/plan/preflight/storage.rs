@@ -82,7 +82,10 @@ impl Preflight<'_> {
     pub(super) fn tablespace_changes(&self) -> Vec<Finding> {
         let Some(server) = self.primary_server() else { return Vec::new() };
         let refuse = |text: Message, remedy: Message| Finding::down(CHANGE, "cluster", text).remedy(remedy);
-        let absent = self.cluster.database_nodes().find(|node| self.survey(node).is_none());
+        let absent = self
+            .cluster
+            .database_nodes()
+            .find(|node| self.hosts.get(&node.name).is_none_or(|host| host.survey.is_none() && host.state.is_none()));
         let mut findings = Vec::new();
         for wanted in &self.cluster.postgresql.tablespaces {
             let (name, location) = (wanted.name.as_str(), wanted.location.display().to_string());
