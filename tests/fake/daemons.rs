@@ -123,7 +123,8 @@ impl World {
     /// `systemctl reload`; the mark is the caller's.
     pub(super) fn reload(&mut self, name: &NodeName, unit: &str) -> i32 {
         if !self.runs(name, unit) {
-            return 1;
+            // The firewall's command is `systemctl reload-or-restart`.
+            return if unit == "quorate-firewall.service" { self.start(name, unit) } else { 1 };
         }
         self.reads(name, unit);
         let (clock, stuck) = (self.clock, self.stuck.contains(name));

@@ -323,6 +323,9 @@ impl World {
             return Response::Skipped;
         }
         for line in script.lines() {
+            if line.starts_with("ALTER ROLE quorate_exporter WITH") {
+                self.roles.insert("quorate_exporter".to_owned(), line.replace(" PASSWORD NULL", ""));
+            }
             for (kind, made) in [("ALTER ROLE \"", &mut self.roles), ("ALTER DATABASE \"", &mut self.databases)] {
                 // Limits of a role that has none change nothing.
                 let limits = line.contains("VALID UNTIL") || line.contains("CONNECTION LIMIT");
