@@ -106,7 +106,13 @@ fn major_upgrade() {
         stage.wait_until_healthy();
         upgrade::require_version(&mut stage, 17);
         let rehearsal = stage.run(&[upgrade::REHEARSE, &["--json"]].concat()).exits(0).records("result").remove(0);
-        let pause = upgrade::change_version(&stage, upgrade::UPGRADE)["pause_ms"].clone();
+        drop(stage.safety().pause());
+        let run = stage.run(&[upgrade::UPGRADE, &["--json"]].concat()).exits(0);
+        drop(stage.safety().pause());
+        for step in run.records("done") {
+            eprintln!("{:>6} ms  {} {}", step["ms"].to_string(), step["host"], step["step"]);
+        }
+        let pause = run.records("result").remove(0)["pause_ms"].clone();
         eprintln!(
             "{megabytes} MB, {tables} tables: pause {pause} ms, predicted {} ms, pg_upgrade alone {} ms",
             rehearsal["predicted_pause_ms"], rehearsal["pg_upgrade_ms"]
