@@ -3,12 +3,14 @@
 //! `commands/` has one file per command. The other files are what the commands share; none of them imports a command.
 
 mod approval;
+mod assumptions;
 mod commands;
 mod comparison;
 mod context;
 mod diagnostics;
 mod failure;
 mod files;
+mod former;
 mod habit;
 mod help;
 mod inputs;

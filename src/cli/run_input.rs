@@ -67,8 +67,21 @@ impl RunInput {
         ignored: BTreeSet<String>,
     ) -> Result<Self, Failure> {
         sudo::ready(&cluster)?;
+        let secrets = context.checked_secrets(&mut cluster)?;
+        Self::with_secrets(context, text, cluster, secrets, command, ignored)
+    }
+
+    /// Reads neither the secrets nor the sudo password.
+    pub(super) fn with_secrets(
+        context: &Context,
+        text: &str,
+        cluster: Cluster,
+        secrets: Secrets,
+        command: &str,
+        ignored: BTreeSet<String>,
+    ) -> Result<Self, Failure> {
         Ok(Self {
-            secrets: context.checked_secrets(&mut cluster)?,
+            secrets,
             templates: context.templates()?,
             catalogue: catalogue(&cluster)?,
             store: store()?,

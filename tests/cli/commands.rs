@@ -15,7 +15,7 @@ fn quorate(folder: &Path) -> Command {
     command
 }
 
-fn run(folder: &Path, args: &[&str]) -> Output {
+pub(super) fn run(folder: &Path, args: &[&str]) -> Output {
     quorate(folder).args(args).output().unwrap()
 }
 
@@ -24,7 +24,7 @@ fn text(bytes: &[u8]) -> String {
 }
 
 #[track_caller]
-fn exits(output: &Output, code: i32) -> (String, String) {
+pub(super) fn exits(output: &Output, code: i32) -> (String, String) {
     let (out, err) = (text(&output.stdout), text(&output.stderr));
     assert_eq!(output.status.code(), Some(code), "\n--- stdout\n{out}\n--- stderr\n{err}");
     (out, err)
@@ -63,7 +63,7 @@ fn files(root: &Path) -> BTreeMap<PathBuf, (u32, Vec<u8>)> {
 }
 
 /// Returns a directory whose inventory has nodes with different roles. The tests with it end before any host is contacted.
-fn folder_with_roles() -> tempfile::TempDir {
+pub(super) fn folder_with_roles() -> tempfile::TempDir {
     let folder = folder();
     let inventory = "cluster: ha\nvip: none\nnodes:\n- {name: db01, address: 192.0.2.1}\n\
         - {name: db02, address: 192.0.2.2, roles: [postgresql, haproxy]}\n\

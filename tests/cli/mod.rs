@@ -3,6 +3,7 @@
 mod commands;
 mod connection;
 mod drill;
+mod former;
 mod json_records;
 mod lab_program;
 mod remedies;

@@ -5,12 +5,14 @@ use std::process::ExitCode;
 
 use quorate::cluster::exit;
 use quorate::message::{Message, msg, phrase, plural};
+use quorate::observe::ObserveError;
 use quorate::plan::{AlteredParameter, Difference, Plan};
 use quorate::report;
 use serde_json::json;
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
+use crate::cli::former::Former;
 use crate::cli::run_input::RunInput;
 use crate::cli::skip::Skip;
 use crate::cli::{help, output};
@@ -27,6 +29,8 @@ pub(crate) struct Diff {
     exit_code: bool,
     #[command(flatten)]
     skip: Skip,
+    #[command(flatten)]
+    former: Former,
 }
 
 fn details() -> String {
@@ -43,9 +47,20 @@ fn details() -> String {
 
 /// Shows what differs.
 pub(crate) fn run(context: &Context, verb: &Diff) -> Result<ExitCode, Failure> {
-    let mut input = RunInput::read(context, "diff", BTreeSet::new())?;
-    input.skip = verb.skip.clone();
-    let observation = input.preview(context)?;
+    let (input, observation) =
+        if let Some((input, observation)) = verb.former.preview(context, "diff", BTreeSet::new())? {
+            if let Err(ObserveError::Refused(refusals)) = observation.permitted_change(&input.run_context()) {
+                for refusal in refusals {
+                    context.warning(msg!("`apply` will refuse this change: {reason}", reason = refusal.text));
+                }
+            }
+            (input, observation)
+        } else {
+            let mut input = RunInput::read(context, "diff", BTreeSet::new())?;
+            input.skip = verb.skip.clone();
+            let observation = input.preview(context)?;
+            (input, observation)
+        };
     let difference = Difference::of(&observation.plan, &observation.hosts, &input.secrets);
     let cluster = input.run_context().cluster;
     let altered = AlteredParameter::all(cluster, &observation.cluster_state, &difference, &input.secrets);

@@ -14,15 +14,17 @@ use quorate::plan::{self, SavedPlan, SavedPlanError};
 use crate::cli::approval::Limits;
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
+use crate::cli::former::Former;
 use crate::cli::run_input::RunInput;
 use crate::cli::{files, help, plan_output};
 
 /// Options of `plan`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = details())]
+#[command(group = clap::ArgGroup::new("without-hosts").args(["from"]).conflicts_with("bundle"))]
 pub(crate) struct Plan {
     /// Save the plan to a file; `quorate apply FILE` runs exactly this plan or refuses
-    #[arg(short, long, value_name = "FILE")]
+    #[arg(short, long, value_name = "FILE", conflicts_with = "from")]
     output: Option<PathBuf>,
     /// Exit with code 3 if the plan has any actions
     #[arg(long)]
@@ -31,6 +33,8 @@ pub(crate) struct Plan {
     limits: Limits,
     #[command(flatten)]
     source: super::bundle::Source,
+    #[command(flatten)]
+    former: Former,
 }
 
 fn details() -> String {
@@ -42,6 +46,7 @@ fn details() -> String {
                 "quorate plan -o change.plan",
                 phrase!("Save the plan for review, to run later with `quorate apply change.plan`"),
             ),
+            ("quorate plan --from old.yml", phrase!("Preview a change in a pull request, without hosts or secrets")),
             (
                 "quorate plan --max-impact reload",
                 phrase!("Exit with code 5 if the plan has a higher impact than a reload"),
@@ -52,6 +57,11 @@ fn details() -> String {
 
 /// Shows what `apply` would do.
 pub(crate) fn run(context: &Context, verb: &Plan) -> Result<ExitCode, Failure> {
+    if let Some((input, observation)) = verb.former.preview(context, "plan", verb.limits.ignored())? {
+        observation.permitted_change(&input.run_context())?;
+        plan_output::show(context, &input, &observation)?;
+        return exit_code(verb, &observation.plan);
+    }
     if let Some(file) = &verb.output {
         writable(file)?;
     }
@@ -73,12 +83,17 @@ pub(crate) fn run(context: &Context, verb: &Plan) -> Result<ExitCode, Failure> {
             context.next(&format!("apply {}", shell_path(file)));
         }
     }
-    if let Some(above) = verb.limits.above(plan) {
-        return Err(ApplyError::NotApproved(above).into());
-    }
+    let code = exit_code(verb, plan)?;
     if suggests_apply && verb.output.is_none() && !context.json && !plan.is_empty() {
         let all = Sensitive::is_every_password(&plan::sensitive(plan, &observation.hosts));
         context.next(if all { "apply --rotate-secrets" } else { "apply" });
+    }
+    Ok(code)
+}
+
+fn exit_code(verb: &Plan, plan: &plan::Plan) -> Result<ExitCode, Failure> {
+    if let Some(above) = verb.limits.above(plan) {
+        return Err(ApplyError::NotApproved(above).into());
     }
     Ok(if verb.exit_code && !plan.is_empty() { ExitCode::from(exit::DIFFERS) } else { ExitCode::SUCCESS })
 }

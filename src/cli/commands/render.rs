@@ -6,18 +6,19 @@ use std::path::{Component, Path, PathBuf};
 use std::process::ExitCode;
 
 use quorate::artifact::Recipe;
-use quorate::cluster::{Cluster, Os, OsFamily, Version};
+use quorate::cluster::Cluster;
 use quorate::component::{self, AssumedFacts, Inputs, RenderError};
 use quorate::message::{Message, ToMessage, msg, phrase};
-use quorate::platform::{self, UnsupportedOs};
+use quorate::platform;
 
+use crate::cli::assumptions::{operating_system, show_assumptions};
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
-use crate::cli::{output, run_input};
+use crate::cli::run_input;
 
 /// Options of `render`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = phrase!("This command is the offline validator of the inventory: it reports all errors and warnings, and contacts no host. It assumes Debian 13 (see --os) on x86-64, with 4 GiB of memory, a data disk of 40 GB, and no firewalld, ufw or SELinux. `quorate check` examines the real hosts.").english())]
+#[command(after_help = phrase!("This command is the offline validator of the inventory: it reports the errors and warnings that do not depend on the hosts, and contacts no host. It assumes Debian 13 (see --os) on x86-64, with 4 GiB of memory, a data disk of 40 GB, and no firewalld, ufw or SELinux. `quorate check` examines the real hosts.").english())]
 pub(crate) struct Render {
     /// Write the files to this directory, as `DIR/NODE/PATH`
     #[arg(short, long, value_name = "DIR")]
@@ -28,26 +29,6 @@ pub(crate) struct Render {
     /// Assume this operating system instead of Debian 13, such as `debian-12`, `ubuntu-24.04`, `rhel-9` or `rocky-9`
     #[arg(long, value_name = "SYSTEM")]
     os: Option<String>,
-}
-
-/// Reads the value of `--os`: the `ID` and the `VERSION_ID` of /etc/os-release, with or without a separator.
-fn operating_system(text: &str) -> Result<Os, Failure> {
-    let read = || {
-        let (name, release) = text.split_at(text.find(|c: char| c.is_ascii_digit())?);
-        let (family, id) = match name.trim_end_matches(['-', '_', ':', ' ']).to_ascii_lowercase().as_str() {
-            id @ ("debian" | "ubuntu") => (OsFamily::Debian, id.to_owned()),
-            id @ ("rhel" | "rocky" | "almalinux" | "centos" | "ol") => (OsFamily::Rhel, id.to_owned()),
-            "el" | "alma" | "oracle" => (OsFamily::Rhel, "rhel".to_owned()),
-            _ => return None,
-        };
-        // The minor releases of RHEL 8 differ in their Python, and 8.10 is the last one.
-        let version = Version::parse(if release == "8" { "8.10" } else { release }).ok()?;
-        Some(Os { family, id, version }).filter(|os| platform::of(os).is_ok() && platform::needed_release(os).is_none())
-    };
-    read().ok_or_else(|| {
-        let error = UnsupportedOs { os: text.to_owned(), known: platform::KNOWN };
-        Failure::usage(error.to_message(), msg!("Write the name and the release, as in `--os ubuntu-24.04`."))
-    })
 }
 
 /// Warns about extension packages that do not fit the default PostgreSQL version. The inventory's rules cover an explicit version.
@@ -71,7 +52,7 @@ pub(crate) fn run(context: &Context, verb: &Render) -> Result<ExitCode, Failure>
                 "{error}; the files contain `(secret)` in place of each secret",
                 error = failure.message
             ));
-            quorate::inventory::placeholder_secrets(&cluster)?
+            quorate::inventory::placeholder_secrets([&cluster])?
         }
         read => read?,
     };
@@ -117,10 +98,7 @@ pub(crate) fn run(context: &Context, verb: &Render) -> Result<ExitCode, Failure>
     for problem in programs {
         context.warning(problem);
     }
-    let label = context.err.warning(context.err.translate(phrase!("assumed:")));
-    for assumption in &assumed.assumptions {
-        output::wrapped(context.err, &format!("{label} {}", context.err.translate(assumption)));
-    }
+    show_assumptions(context, &assumed.assumptions);
     let (nodes, directory) = (desired.nodes.len(), verb.output.display());
     context.remark(msg!("wrote {count} files for {nodes} nodes to {directory}"));
     written.insert("dcs.json".to_owned());
