@@ -1788,6 +1788,11 @@ class StoppedData(TypedDict):
     is_contained: bool
 
 
+class StoppedLeader(TypedDict):
+    checkpoint: str
+    has_collations: bool
+
+
 class StoreKeys(TypedDict):
     is_paused: bool
     leader: Optional[str]

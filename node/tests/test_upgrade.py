@@ -33,12 +33,12 @@ def tree(directory):
 
 
 class Archive(unittest.TestCase):
-    def upgrade(self, own_files):
+    def upgrade(self, own_files, catalog="catalog"):
         """Returns the files of the upgraded standby."""
         with tempfile.TemporaryDirectory(dir=fast_directory()) as root:
             linked = ["base/5/20", "base/5/20_fsm", "base/5/30", "base/5/30_init"]
             write(f"{root}/old", dict.fromkeys(linked, "leader"))
-            write(f"{root}/new", {"PG_VERSION": "17", "base/5/1259": "catalog", f"pg_wal/{SEGMENT}": "last", "pg_wal/other": "other"})
+            write(f"{root}/new", {"PG_VERSION": "17", "base/5/1259": catalog, f"pg_wal/{SEGMENT}": "last", "pg_wal/other": "other"})
             write(f"{root}/new", {"pg_replslot/feed/state": "slot"})
             for name in linked:
                 os.link(f"{root}/old/{name}", f"{root}/new/{name}")
@@ -55,6 +55,10 @@ class Archive(unittest.TestCase):
         expected = {"PG_VERSION": "17", "base/5/1259": "catalog", f"pg_wal/{SEGMENT}": "last", "standby.signal": ""}
         own = ["base/5/20", "base/5/30_init"]
         self.assertEqual(self.upgrade(own), {**expected, **dict.fromkeys(own, "standby")})
+
+    def test_a_catalog_of_many_compressed_blocks_arrives_whole(self):
+        catalog = " ".join(map(str, range(3 * standby.BLOCK_BYTES // 2)))
+        self.assertTrue(self.upgrade(["base/5/20", "base/5/30_init"], catalog)["base/5/1259"] == catalog)
 
     def test_a_missing_table_is_refused(self):
         with self.assertRaises(Refusal):

@@ -96,7 +96,7 @@ pub enum UpgradeStep {
     Rehearse { setup: Box<UpgradeSetup>, database: String, query: Option<String> },
     /// Keeps Patroni from starting again.
     Hold,
-    /// Stops Patroni and PostgreSQL, and returns the location of the shutdown checkpoint.
+    /// Stops Patroni and PostgreSQL, and returns a [`StoppedLeader`].
     StopLeader,
     /// Stops Patroni, and PostgreSQL as soon as it has replayed `checkpoint`.
     StopStandby { checkpoint: String },
@@ -173,6 +173,15 @@ pub struct UpgradeState {
     pub parameters: BTreeSet<String>,
     /// The record, if the node has one.
     pub progress: Option<UpgradeProgress>,
+}
+
+/// The leader after its shutdown.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct StoppedLeader {
+    /// The location of the shutdown checkpoint.
+    pub checkpoint: String,
+    /// Whether a database uses a collation that the new version may change.
+    pub has_collations: bool,
 }
 
 /// A replication slot.

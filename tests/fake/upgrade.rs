@@ -15,6 +15,9 @@ pub(crate) const VERSIONS: [u16; 2] = [17, 18];
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Upgrades {
     pub(crate) nodes: BTreeMap<NodeName, UpgradeNode>,
+    pub(crate) has_only_safe_collations: bool,
+    /// How often the primary was told to rebuild its indexes.
+    pub(crate) rebuilds: usize,
     /// The primary, once a step has started one.
     primary: Option<NodeName>,
     /// When the running `pg_upgrade` ends.
@@ -115,7 +118,7 @@ impl World {
                     "a timer could end maintenance mode"
                 );
                 (stage, node.is_stopped) = (UpgradeStage::Stopped, true);
-                result = json!((*step == UpgradeStep::StopLeader).then_some("0/1000"));
+                result = json!({"checkpoint": "0/1000", "has_collations": !self.upgrades.has_only_safe_collations});
             }
             UpgradeStep::Link if stage == UpgradeStage::Stopped => {
                 assert_eq!(leader_stage, Some(UpgradeStage::Upgraded), "a standby links before pg_upgrade has ended");
@@ -134,6 +137,7 @@ impl World {
             | UpgradeStep::Analyze
                 if is_primary =>
             {
+                self.upgrades.rebuilds += usize::from(*step == UpgradeStep::RebuildIndexes);
                 result = json!([]);
             }
             UpgradeStep::TestFallback

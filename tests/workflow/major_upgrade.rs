@@ -120,3 +120,13 @@ fn an_interrupted_finish_can_be_repeated(sweep: Sweep) {
     });
 }
 sweep!(an_interrupted_finish_can_be_repeated);
+
+#[test]
+fn the_pause_has_a_rebuild_only_if_a_collation_can_change() {
+    for (is_safe, rebuilds) in [(false, 1), (true, 0)] {
+        let (bench, hosts) = raised();
+        hosts.with(|world| world.upgrades.has_only_safe_collations = is_safe);
+        Scenario { bench: &bench, hosts: &hosts, command: &|| Upgrade::new(None) }.run(&hosts).unwrap();
+        assert_eq!(hosts.with(|world| world.upgrades.rebuilds), rebuilds);
+    }
+}

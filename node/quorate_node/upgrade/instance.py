@@ -75,13 +75,14 @@ def configure(setup: Setup, old: str, new: str) -> None:
 
 
 def pg_upgrade(setup: Setup, old: str, new: str, is_check: bool = False, **old_settings: str) -> None:
-    """A check can run while the old server does. pg_upgrade writes its files into the parent directory of `new`."""
+    """A check can run while the old server does. pg_upgrade writes its files into the parent directory of `new`, and does not sync them."""
     with private_socket() as socket:
         arguments = ["--link", f"--old-bindir={setup['old']['bin_dir']}", f"--old-datadir={old}", f"--new-datadir={new}"]
         arguments += [f"--old-port={setup['port']}", f"--new-port={PORT}", f"--socketdir={socket}", f"--jobs={os.cpu_count() or 1}"]
         prefix = f"{socket}/"
         arguments.append(f"--old-options={options(setup['old'], prefix, **old_settings)}")
-        arguments.append(f"--new-options={options(setup['new'], prefix, archive_mode='off')}")
+        # pg_upgrade analyzes the catalogs of the empty cluster, and a complete ANALYZE follows the pause.
+        arguments.append(f"--new-options={options(setup['new'], prefix, archive_mode='off', default_statistics_target='1')}")
         arguments.append(f"--username={install_user(setup)}")
         arguments += ["--no-sync"] if setup["new"]["major"] >= 15 else []
         try:
@@ -89,9 +90,6 @@ def pg_upgrade(setup: Setup, old: str, new: str, is_check: bool = False, **old_s
         except OSError as error:
             raise OSError(explain_failure(str(error), os.path.dirname(new))) from None
     remove_file(f"{new}/postmaster.opts")
-    # After its own sync, pg_upgrade starts the new server once more without fsync.
-    if not is_check:
-        run(setup["new"], "initdb", "--sync-only", new)
 
 
 def upgrade_unchanged(setup: Setup, old: str, new: str, at_risk: dict[str, list[Collation]], **old_settings: str) -> None:

@@ -24,7 +24,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from ..protocol import LostSlot, Notice, UpgradeStep, UpgradeStepPrepare
+    from ..protocol import LostSlot, Notice, StoppedLeader, UpgradeStep, UpgradeStepPrepare
     from .records import Record, Setup
 
 LOCK = "/run/quorate/upgrade.lock"
@@ -99,13 +99,14 @@ class Node:
     def invalidate_slots(self, slots: list[LostSlot]) -> list[str]:
         return as_postgres(lambda: readiness.invalidate_slots(self.setup, slots))
 
-    def stop_leader(self) -> str:
+    def stop_leader(self) -> StoppedLeader:
         service.require_paused_leader(self.setup, self.name)
         server = Server(instance.installation(self.setup, self.setup["old"]), seconds=60)
         self.record["collations"] = as_postgres(lambda: collations.at_risk(server))
         # If its server stops first, Patroni can repeat a query for `retry_timeout` before it exits.
         state.systemctl("stop", "patroni.service")
-        return self.stopped(as_postgres(lambda: service.stop_leader(self.setup)))
+        checkpoint = self.stopped(as_postgres(lambda: service.stop_leader(self.setup)))
+        return {"checkpoint": checkpoint, "has_collations": bool(self.record["collations"])}
 
     def stop_standby(self, checkpoint: str) -> None:
         self.stopped(service.stop(lambda: service.stop_standby(self.setup, checkpoint)))
@@ -121,7 +122,7 @@ class Node:
             old, new = self.layout.old, self.layout.staged
             as_postgres(lambda: instance.upgrade_unchanged(self.setup, old, new, self.record.get("collations", {})))
             with open(state.ARCHIVE, "wb") as archive:
-                as_postgres(lambda: rehearsal.pack(self.setup, old, new, archive.fileno()))
+                as_postgres(lambda: rehearsal.sync_and_pack(self.setup, old, new, archive.fileno()))
                 os.fsync(archive.fileno())
             # The first start can depend on these, so each Patroni must find them in etcd. That of the old version ignores them.
             if parameters := self.setup.get("new_parameters"):

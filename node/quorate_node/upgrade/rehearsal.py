@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from ..common.texts import Refusal
 from ..postgresql import side_copy
@@ -70,10 +71,13 @@ def milliseconds(action: Callable[[], None]) -> int:
     return round(1000 * (time.monotonic() - started))
 
 
-def pack(setup: Setup, old: str, new: str, descriptor: int) -> None:
+def sync_and_pack(setup: Setup, old: str, new: str, descriptor: int) -> None:
+    """pg_upgrade's own sync would not be enough, because it then starts the new server once more without fsync."""
     segment = control_data(instance.installation(setup, setup["new"]), new)["Latest checkpoint's REDO WAL file"]
-    with open(descriptor, "wb", closefd=False) as output:
+    with ThreadPoolExecutor(1) as pool, open(descriptor, "wb", closefd=False) as output:
+        synced = pool.submit(side_copy.run, setup["new"], "initdb", "--sync-only", new)
         standby.pack(old, setup["old"]["major"], new, setup["new"]["major"], segment, output)
+        synced.result()
 
 
 def run_query(server: Server, request: UpgradeStepRehearse) -> dict[str, str] | None:
@@ -108,7 +112,7 @@ def rehearse(request: UpgradeStepRehearse, login: Login) -> dict[str, object]:
             except OSError as error:
                 raise Refusal("upgrade_check", version["major"], error) from None
             with open(os.devnull, "wb") as null:
-                pack_ms = milliseconds(lambda: pack(setup, old, new, null.fileno()))
+                pack_ms = milliseconds(lambda: sync_and_pack(setup, old, new, null.fileno()))
             with side_copy.running(version, new) as server:
                 has_statistics = instance.keeps_statistics(version)
                 analyze_ms = 0 if has_statistics else milliseconds(lambda: instance.analyze_roughly(version, server.site))

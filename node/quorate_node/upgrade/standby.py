@@ -6,11 +6,14 @@ name, and the standby links its own copy. PostgreSQL's manual describes the same
 
 from __future__ import annotations
 
+import collections
 import gzip
+import io
 import os
 import re
 import shutil
 import tarfile
+from concurrent.futures import Future, ThreadPoolExecutor
 
 from ..common.texts import Refusal
 from ..restore.directories import tablespaces
@@ -22,6 +25,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from typing import IO
 
+    from _typeshed import ReadableBuffer
+
 RELATION_FILE = re.compile(r"(?P<relation>.*/[0-9]+)(?P<fork>_fsm|_vm)?(?P<segment>\.[0-9]+)?")
 
 # A standby gets these directories without their content.
@@ -29,6 +34,34 @@ NOT_REPLICATED = ("pg_wal/", "pg_stat/", "pg_stat_tmp/")
 
 # The mode of an entry for a link whose old file may be missing on a standby.
 OPTIONAL = 0o400
+
+BLOCK_BYTES = 1 << 20
+
+
+class ParallelGzip(io.BytesIO):
+    """Compresses blocks on several cores. Each block is a gzip member of its own, and gzip reads them as one stream."""
+
+    def __init__(self, output: IO[bytes]) -> None:
+        super().__init__()
+        self.output, self.cores, self.position = output, min(os.cpu_count() or 1, 8), 0
+        self.pool, self.blocks = ThreadPoolExecutor(self.cores), collections.deque[Future[bytes]]()
+
+    def tell(self) -> int:
+        return self.position + super().tell()
+
+    def write(self, data: ReadableBuffer) -> int:
+        written = super().write(data)
+        if super().tell() >= BLOCK_BYTES:
+            self.compress(2 * self.cores)
+        return written
+
+    def compress(self, pending_blocks: int) -> None:
+        """Ends the current block, and writes the compressed ones until at most this number is pending."""
+        self.blocks.append(self.pool.submit(gzip.compress, self.getvalue(), 1))
+        self.position = self.tell()
+        self.truncate(self.seek(0))
+        while len(self.blocks) > pending_blocks:
+            self.output.write(self.blocks.popleft().result())
 
 
 def walk(data: str, major: int) -> Iterator[tuple[str, os.stat_result | None]]:
@@ -62,8 +95,8 @@ def pack(old: str, old_major: int, new: str, new_major: int, segment: str, outpu
     entries = [(path, status) for path, status in walk(new, new_major) if not path.startswith("pg_replslot/")]
     unlogged = {path.removesuffix("_init") for path, _ in entries if path.endswith("_init")}
     entries += [("PG_VERSION", os.stat(f"{new}/PG_VERSION"))]
-    compressed = gzip.GzipFile(fileobj=output, mode="wb", compresslevel=1)
-    with compressed, tarfile.open(fileobj=compressed, mode="w|", bufsize=1 << 20) as archive:
+    compressed = ParallelGzip(output)
+    with compressed.pool, tarfile.open(fileobj=compressed, mode="w") as archive:
         for path, status in entries:
             entry, relation = tarfile.TarInfo(path), RELATION_FILE.fullmatch(path)
             if status is None:
@@ -81,6 +114,8 @@ def pack(old: str, old_major: int, new: str, new_major: int, segment: str, outpu
                 entry.size = status.st_size
                 with open(f"{new}/{path}", "rb") as file:
                     archive.addfile(entry, file)
+        archive.close()
+        compressed.compress(0)
 
 
 def below(directory: str, path: str) -> str:
@@ -97,7 +132,7 @@ def unpack(source: IO[bytes], old: str, new: str, wal: str | None) -> None:
     for oid, location in tablespaces(old).items():
         os.symlink(location, f"{new}/pg_tblspc/{oid}")
     with gzip.GzipFile(fileobj=source) as compressed:
-        with tarfile.open(fileobj=compressed, mode="r|") as archive:
+        with tarfile.open(fileobj=compressed, mode="r:") as archive:
             for entry in archive:
                 path = below(new, entry.name)
                 if entry.isdir():

@@ -59,6 +59,8 @@ pub struct Upgrade {
     /// The state of the nodes when this run took the lock.
     states: UpgradeStates,
     is_rolled_back: bool,
+    /// False only if this run has stopped the leader, and has seen that no collation can change.
+    may_need_rebuild: bool,
     /// The refusals of the survey. The nodes are checked all the same, so that one run reports every obstacle.
     obstacles: Vec<Finding>,
     /// The cluster, compared with the inventory at the old version. Only an upgrade that has not started has it.
@@ -162,6 +164,7 @@ impl Upgrade {
             phase: UpgradePhase::NotStarted,
             states: UpgradeStates::new(),
             is_rolled_back: false,
+            may_need_rebuild: true,
             obstacles: Vec::new(),
             old: None,
             new: None,

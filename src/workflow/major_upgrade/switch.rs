@@ -22,7 +22,7 @@ use crate::host::Command;
 use crate::message::{Message, msg};
 use crate::observe::Observation;
 use crate::plan::{self, MajorUpgrade, UpgradePhase};
-use crate::protocol::{IndexFailure, UpgradeRole, UpgradeStage, UpgradeStep};
+use crate::protocol::{IndexFailure, StoppedLeader, UpgradeRole, UpgradeStage, UpgradeStep};
 use crate::workflow::release::describe_failures;
 use crate::workflow::{Cause, Enclosed, Session, Stage, StageKind};
 
@@ -137,7 +137,8 @@ impl Stage<Upgrade> for UpgradeLeader {
     async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
         let (run, leader) = (&upgrade.run(session)?, &upgrade.roles()?.leader);
         if upgrade.phase == UpgradePhase::NotStarted {
-            return stop_and_upgrade(run, leader).await;
+            upgrade.may_need_rebuild = stop_and_upgrade(run, leader).await?;
+            return Ok(());
         }
         if upgrade.lacks_new_files(leader) {
             run_pg_upgrade(run, leader).await?;
@@ -147,17 +148,18 @@ impl Stage<Upgrade> for UpgradeLeader {
 }
 
 /// The standbys stop while `pg_upgrade` runs. Its own servers accept no connection, so the standbys get no further WAL.
-async fn stop_and_upgrade(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
+/// Returns whether a collation may have changed.
+async fn stop_and_upgrade(run: &Run<'_>, leader: &NodeName) -> Result<bool, ApplyError> {
     let stopped = query(run.events, run.host(leader)?, msg!("stopping the leader"), &UpgradeStep::StopLeader).await;
     // A forced shutdown leaves no checkpoint, so this step fails after it.
-    let checkpoint: String =
+    let StoppedLeader { checkpoint, has_collations } =
         if stopped.is_ok() { stopped } else { reporting_force(run, leader, async { stopped }).await }?;
     let stop_standbys = async {
         let title = msg!("stopping the standby at the leader's last checkpoint");
         perform(run.events, others(run.fleet, leader), title, &UpgradeStep::StopStandby { checkpoint }).await?;
         delete_stale_keys(run).await
     };
-    tokio::try_join!(Box::pin(run_pg_upgrade(run, leader)), Box::pin(stop_standbys)).map(drop)
+    tokio::try_join!(Box::pin(run_pg_upgrade(run, leader)), Box::pin(stop_standbys)).map(|_| has_collations)
 }
 
 async fn run_pg_upgrade(run: &Run<'_>, leader: &NodeName) -> Result<(), ApplyError> {
@@ -194,7 +196,7 @@ impl Stage<Upgrade> for StartNewVersion {
             let warning = msg!("writes have resumed before the leader had a synchronous standby");
             upgrade.reports.push(Remark::Warning(warning));
         }
-        Box::pin(rebuild_indexes(upgrade, session)).await
+        if upgrade.may_need_rebuild { Box::pin(rebuild_indexes(upgrade, session)).await } else { Ok(()) }
     }
 }
 
