@@ -33,6 +33,20 @@ fn a_value_without_the_meant_effect_is_accepted_with_a_warning() {
         (&grant("all"), "this is read as the name of one schema"),
         (&grant("'sales, hr'"), "this is read as the name of one schema"),
         (&grant("sales"), ""),
+        ("postgresql: {roles: [owners, {name: a, parameters: {role: owners}}]}", ""),
+        (
+            "postgresql: {roles: [owners, {name: a, parameters: {role: ownres}}]}",
+            "`ownres` is not in `postgresql.roles`",
+        ),
+        (
+            "postgresql: {roles: [staff], hba: ['host all +staf samenet scram-sha-256']}",
+            "`staf` is not in `postgresql.roles`",
+        ),
+        (
+            "postgresql: {tablespaces: [{name: fast, location: /srv/fast}], parameters: {temp_tablespaces: 'pg_default, fats'}}",
+            "`fats` is not in `postgresql.tablespaces`",
+        ),
+        ("artifacts: {folder: 'https://mirror.example.com/q'}", "`artifacts.folder` is read as a path"),
         ("postgresql: {roles: [{name: a, connection_limit: -1}]}", ""),
     ] {
         assert_eq!(outcome("", sections), expected, "{sections}");
@@ -62,6 +76,10 @@ fn an_error_names_the_key_that_the_user_needs() {
         ("postgresql: {roles: [{name: r, grants: [app]}]}", "`postgresql.databases[].grants`"),
         ("postgresql: {databases: [{name: a, grants: [{user: r}]}]}", "Write `role` instead"),
         ("pgbouncer: {databases: [{name: a, pool_mode: session}]}", "Write `mode` instead"),
+        ("postgresql: {databases: [{name: a, grants: [{role: public}]}]}", "`public` is reserved"),
+        ("postgresql: {databases: [{name: a, owner: replicator}]}", "`replicator` is reserved"),
+        ("monitoring: {allow_from: 'http://192.168.13.10:9090'}", "a port or a URL is not allowed"),
+        ("haproxy: {timeout_client: 30M}", "Did you mean `30m`?"),
         ("pgbouncer: {default_pool_size: 5}", "Write `pool_size` instead"),
         ("pgbouncer: {listen_port: 6433}", "`primary_port` or `replica_port`"),
     ] {
@@ -75,4 +93,11 @@ fn an_error_names_the_key_that_the_user_needs() {
         inventory::parse(&delayed, "/nowhere/ha.yml".as_ref())
             .is_err_and(|error| error.to_string().contains("`delay` implies"))
     );
+}
+
+#[test]
+fn an_hour_in_seconds_is_not_taken_for_milliseconds() {
+    let text = format!("{}haproxy: {{timeout_client: 3600}}", include_str!("../inventories/valid/minimal.yml"));
+    let (_, warnings) = inventory::load_for(Purpose::Change, &text, "/nowhere/ha.yml".as_ref()).unwrap();
+    assert!(warnings.to_string().contains("Write `3600s`."), "{warnings}");
 }

@@ -50,8 +50,7 @@ pub(super) fn check(context: &mut Context<'_>) {
     if !context.known(&["postgresql.roles"]) {
         return;
     }
-    let known: Vec<&str> = roles.iter().map(|(name, _)| name.as_str()).chain([SUPERUSER]).collect();
-    let exists: BTreeSet<&str> = known.iter().copied().collect();
+    let exists: BTreeSet<&str> = roles.iter().map(|(name, _)| name.as_str()).chain([SUPERUSER]).collect();
     let unknown_owners = owners.iter().filter(|(owner, _)| !exists.contains(owner.as_str())).map(|(owner, span)| {
         let title = msg!("the database owner `{owner}` is not listed in `postgresql.roles`");
         let problem = Diagnostic::new(Code::UNKNOWN_OWNER, *span, title)
@@ -66,6 +65,6 @@ pub(super) fn check(context: &mut Context<'_>) {
         Some((role, Diagnostic::new(Code::UNKNOWN_OWNER, grantee.span, title), help))
     });
     for (name, problem, help) in unknown_owners.chain(unknown_grantees) {
-        context.report(problem.help(context.with_nearest(name, known.iter().copied(), help)));
+        context.report(problem.help(context.with_nearest_role(name, help)));
     }
 }

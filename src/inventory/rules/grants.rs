@@ -24,8 +24,7 @@ pub(super) fn check(context: &mut Context<'_>) {
         let Some(role) = text(Some(grant), "role") else { continue };
         if roles.iter().all(|listed| listed.name.as_str() != role) {
             let title = msg!("the role `{role}` is not listed in `postgresql.roles`");
-            let known = roles.iter().map(|listed| listed.name.as_str());
-            let help = context.with_nearest(role, known, msg!("Add the role to `postgresql.roles`."));
+            let help = context.with_nearest_role(role, msg!("Add the role to `postgresql.roles`."));
             context.report(
                 Diagnostic::new(Code::CHOICE, get(Some(grant), "role").unwrap_or(grant).span, title).help(help),
             );

@@ -7,6 +7,7 @@ use super::databases::{OWN_DATABASES, OWN_ROLES};
 use crate::cluster::hba::Name;
 use crate::cluster::{EXPORTER_ROLE, HbaRule, POOLER_AUTH_DATABASE, POOLER_ROLE};
 use crate::inventory::diagnostic::{Code, Diagnostic};
+use crate::inventory::parameter::Parameter;
 use crate::inventory::schema::{Kind, Word, Written, closest, did_you_mean, neighbor_hint};
 use crate::inventory::tree::{Span, show};
 use crate::inventory::value::{Data, Take};
@@ -57,6 +58,14 @@ impl Context<'_> {
         Message::sentences(nearest.into_iter().chain([help]))
     }
 
+    /// Returns the hint for a name that is not in `postgresql.roles`. A reserved name cannot be added there.
+    pub(super) fn with_nearest_role(&self, name: &str, help: Message) -> Message {
+        if OWN_ROLES.contains(&name) || name.eq_ignore_ascii_case("public") || name.starts_with("pg_") {
+            return msg!("`{name}` is reserved. Name one of your own roles from `postgresql.roles`.");
+        }
+        self.with_nearest(name, self.cluster.postgresql.roles.iter().map(|role| role.name.as_str()), help)
+    }
+
     /// Returns the hint for a key that needs a database node. The name of an unsuitable node is no misspelling.
     pub(super) fn with_nearest_node(&self, name: &str, help: Message) -> Message {
         if self.cluster.nodes.iter().any(|node| node.name.as_str() == name) {
@@ -68,7 +77,9 @@ impl Context<'_> {
 
 /// Runs after the other rules, and skips the values that they have reported.
 pub(super) fn check(context: &mut Context<'_>) {
-    let mut found = [case_twins(context), reserved(context), repeated_items(context), misspelled(context)].concat();
+    let mut found =
+        [case_twins(context), reserved(context), repeated_items(context), misspelled(context), no_paths(context)]
+            .concat();
     let reported: BTreeSet<Span> = context.problems.iter().map(|problem| problem.primary.span).collect();
     found.retain(|problem| !reported.contains(&problem.primary.span));
     point_to_neighbors(context);
@@ -136,7 +147,22 @@ fn misspelled(context: &Context<'_>) -> Vec<Diagnostic> {
         let rules = context.written.iter().filter(|written| matches!(written.kind, Kind::Text(Word::Hba)));
         let rules = rules.filter_map(|written| Some((HbaRule::take(Some(written.value))?, written.value.span)));
         let names = rules.flat_map(|(rule, span)| field(&rule).into_iter().map(move |name| (name, span)));
-        names.filter_map(|(name, span)| if let Name::Exact(name) = name { Some((name, span)) } else { None }).collect()
+        let exact = names.filter_map(|(name, span)| match name {
+            Name::Exact(name) => Some((name, span)),
+            Name::Pattern(pattern) => Some((pattern.strip_prefix('+')?.to_owned(), span)),
+            Name::All | Name::Replication | Name::SameUser => None,
+        });
+        exact.collect()
+    };
+    let in_parameters = |names: &[&str]| -> Vec<Named> {
+        let all = context.written.iter().flat_map(|written| match &written.value.data {
+            Data::Parameters(parameters) => parameters.as_slice(),
+            _ => &[],
+        });
+        let items = |one: &Parameter| -> Vec<Named> {
+            one.value.to_string().split(',').map(|item| (item.trim().to_owned(), one.span)).collect()
+        };
+        all.filter(|one| names.contains(&one.name.as_str())).flat_map(items).collect()
     };
     let mut found = Vec::new();
     for (references, path) in [
@@ -144,12 +170,19 @@ fn misspelled(context: &Context<'_>) -> Vec<Diagnostic> {
         (context.texts("postgresql.slots[].database"), DATABASES),
         (in_rules(HbaRule::databases), DATABASES),
         (in_rules(HbaRule::roles), ROLES),
+        (in_parameters(&["role"]), ROLES),
+        (in_parameters(&["default_tablespace", "temp_tablespaces"]), "postgresql.tablespaces[].name"),
+        (in_parameters(&["synchronized_standby_slots"]), "postgresql.slots[].name"),
     ] {
         let declared = context.texts(path);
         let declared: BTreeSet<&str> = declared.iter().map(|(name, _)| name.as_str()).collect();
         let used: BTreeSet<&str> = references.iter().map(|(name, _)| name.as_str()).collect();
-        let is_known =
-            |name: &str| declared.contains(name) || OWN_ROLES.contains(&name) || OWN_DATABASES.contains(&name);
+        let is_known = |name: &str| {
+            declared.contains(name)
+                || OWN_ROLES.contains(&name)
+                || OWN_DATABASES.contains(&name)
+                || name.starts_with("pg_")
+        };
         for (name, span) in references.iter().filter(|(name, _)| !is_known(name)) {
             if let Some(nearest) = context.nearest(name, declared.difference(&used).copied()) {
                 let title =
@@ -159,6 +192,19 @@ fn misspelled(context: &Context<'_>) -> Vec<Diagnostic> {
         }
     }
     found
+}
+
+/// Any text is a valid path, also a URL or a public key that belongs to another key.
+fn no_paths(context: &Context<'_>) -> Vec<Diagnostic> {
+    let paths = context.written.iter().filter(|written| matches!(written.kind, Kind::Text(Word::Path | Word::SshPath)));
+    let misread = paths.filter_map(|written| {
+        let text = written.value.text().filter(|text| text.contains("://") || text.contains(" AAAA"))?;
+        let title = msg!("`{key}` is read as a path", key = &*written.path);
+        let help = neighbor_hint(text, written.field, written.neighbors).into_iter();
+        let help = Message::sentences(help.chain([msg!("Write the path of a file or directory.")]));
+        Some(Diagnostic::new(Code::MISREAD, written.value.span, title).hide().help(help))
+    });
+    misread.collect()
 }
 
 /// Adds a hint to an error about a name that is a value of another key, as in `nodes: sync` for `to: sync`.

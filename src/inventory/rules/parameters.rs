@@ -329,6 +329,8 @@ fn ineffective(parameter: &Parameter, whose: Whose, known: &BTreeSet<&str>) -> O
             msg!("`{text}` is read as a name, and turns nothing on or off", text = value),
             msg!("PostgreSQL fails if it cannot find a library that it must preload."),
         ),
+        // `pg_settings` does not list it.
+        "role" if whose == Whose::Session => return None,
         _ if !name.contains('.') && !known.contains(name) => {
             (msg!("`{name}` is not a known PostgreSQL parameter"), whose.fate())
         }

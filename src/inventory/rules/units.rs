@@ -55,7 +55,9 @@ fn milliseconds_in_haproxy(written: &Written<'_>, number: i64) -> Option<Diagnos
     if !(path.starts_with("haproxy.timeout_") || (path == "timings.check_interval" && number >= 100)) {
         return None;
     }
-    let help = match (number / 1000, written.field.likely_value(number)) {
+    // 3600 is an hour, and not 3.6 seconds.
+    let seconds = Some(number / 1000).filter(|seconds| number % 500 == 0 || written.field.is_plausible(*seconds));
+    let help = match (seconds.unwrap_or(0), written.field.likely_value(number)) {
         (0, _) if written.field.is_plausible(number) => msg!("Write `{value}`.", value = format!("{number}s")),
         (0, likely) => add_unit(likely.as_deref().unwrap_or(written.field.example), Some(&format!("{number}s"))),
         (seconds, _) => {

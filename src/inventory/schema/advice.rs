@@ -46,7 +46,11 @@ pub(super) fn literal_secret(span: Span, path: &str) -> Diagnostic {
 /// Returns the unit or the key that the author of a refused value probably meant.
 pub(super) fn for_refused_value(text: &str, field: &Field, fields: &'static [Field]) -> Option<Message> {
     let likely = text.parse().ok().and_then(|number| field.likely_value(number));
-    likely.as_deref().map(did_you_mean).or_else(|| neighbors::hint(text, field, fields))
+    // `30M` is also a valid size.
+    let is_valid = |text: &String| matches!(field.kind.read(text, field.key, "".as_ref()), Ok(Some(_)));
+    let lower_case =
+        || Some(text.to_lowercase()).filter(|lower| matches!(field.kind, Kind::Seconds(..)) && is_valid(lower));
+    likely.or_else(lower_case).as_deref().map(did_you_mean).or_else(|| neighbors::hint(text, field, fields))
 }
 
 /// Returns one error for a mapping such as `{port:5002, to:any}`, in which YAML finds keys without values.

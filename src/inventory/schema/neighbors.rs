@@ -49,7 +49,7 @@ fn fits(text: &str, field: &Field) -> bool {
     let is_typical = match kind {
         Kind::Choice(..) => super::kind::switch(text).is_none(),
         Kind::Seconds(..) | Kind::Bytes(..) => has_letter,
-        Kind::Text(Word::Address | Word::Balancer) => text.parse::<IpAddr>().is_ok(),
+        Kind::Text(Word::Address | Word::Balancer) => text.parse::<IpAddr>().is_ok() && !text.starts_with("255."),
         Kind::Text(Word::Version) => text.contains('.'),
         Kind::Text(Word::Locale) => text.chars().nth(2).is_some_and(|c| "_-".contains(c)) || text.starts_with("C."),
         Kind::Text(Word::Node) => text.starts_with(char::is_alphabetic) && text.contains(char::is_numeric),

@@ -106,9 +106,9 @@ fn ipv6_help() -> Message {
     msg!("Write an IPv6 address such as `2001:db8::45`. A prefix length is at most 128.")
 }
 
-/// Returns whether a text has the form `HOST:PORT` or `[ADDRESS]:PORT`.
+/// Returns whether a text has the form `HOST:PORT` or `[ADDRESS]:PORT`, or is a URL.
 pub(in crate::inventory) fn has_port(text: &str) -> bool {
-    text.matches(':').count() == 1 || text.contains("]:")
+    text.matches(':').count() == 1 || text.contains("]:") || text.contains("://")
 }
 
 /// Reads an IP address, or explains why the text is none.
