@@ -53,7 +53,13 @@ impl<'a> AssumedCluster<'a> {
         ];
         all.extend(self.leader().map(|node| msg!("{node} is the leader", node = node.name)));
         all.extend(self.cluster.vip_candidates().next().map(|node| msg!("{node} holds the VIP", node = node.name)));
-        all.extend(self.cluster.site.as_ref().map(|site| msg!("{site} is the active site", site = site.name)));
+        if let Some(site) = &self.cluster.site {
+            all.push(msg!("{site} is the active site", site = site.name));
+            all.push(msg!("the inventory of the other site does not change"));
+        }
+        if self.cluster.postgresql.version.is_none() {
+            all.push(msg!("the cluster runs PostgreSQL {major}", major = self.major()));
+        }
         all.extend(assumed_facts(self.cluster, self.os).assumptions);
         all
     }

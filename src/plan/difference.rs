@@ -8,7 +8,7 @@ use similar::{ChangeTag, TextDiff};
 
 use super::{Action, Entry, HBA_FILE, HBA_KEY, HostView, Hosts, ObservedNode, Plan, Verb, host, runtime};
 use crate::cluster::{ComponentName, NodeName, Secrets};
-use crate::component::{File, changes, masking};
+use crate::component::{File, changes, masking, patroni};
 use crate::message::Message;
 
 /// How many lines around a change are shown.
@@ -166,7 +166,14 @@ impl Difference {
         });
         let made = |name: &String| host::applied(hosts).is_some_and(|last| last.roles.contains_key(name));
         let objects = plan.roles.iter().map(|name| ObjectDifference { name: name.clone(), new: !made(name) });
-        let (settings, running, objects) = (settings.collect(), runtime::running_differences(plan), objects.collect());
+        // A server still has the former value of a parameter that the inventory changes in the node's own file.
+        let is_pending = |one: &RunningDifference| {
+            let edited = files.iter().filter(|file| file.cause == Cause::Inventory && file.nodes.contains(&one.node));
+            let mut keys = edited.filter(|file| file.path == patroni::CONFIGURATION).flat_map(|file| file.keys.keys());
+            !one.by_system && keys.any(|key| key.strip_suffix(&one.name).is_some_and(|rest| rest.ends_with('.')))
+        };
+        let running = runtime::running_differences(plan).into_iter().filter(|one| !is_pending(one)).collect();
+        let (settings, objects) = (settings.collect(), objects.collect());
         Self { files, settings, running, objects, hba, derived: plan.derived.clone() }
     }
 

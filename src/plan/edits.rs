@@ -27,7 +27,7 @@ impl Edit {
     /// Splits the key of a list item into the list, the item's name and the key below the item.
     pub(super) fn item(&self) -> Option<(&str, &str, &str)> {
         let (list, rest) = self.key.split_once('[')?;
-        let (name, key) = rest.rsplit_once("].")?;
+        let (name, key) = rest.split_once("].")?;
         Some((list, name, key))
     }
 

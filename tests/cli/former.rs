@@ -56,3 +56,17 @@ fn a_change_that_apply_refuses_is_named() {
     assert!(preview(change, "diff", 0).1.contains("`apply` will refuse this change"));
     assert!(preview(["", "postgresql: {locale: ja_JP.UTF-8}"], "plan", 5).1.contains("change.locale"));
 }
+
+#[test]
+fn a_changed_grant_is_described_with_its_database() {
+    let with = |grants: &str| format!("postgresql: {{roles: [r], databases: [{{name: d, grants: [{grants}]}}]}}");
+    let (out, err) = preview([&with(""), &with("{role: r}")], "plan", 0);
+    assert!(out.contains("database d: grants[0].role"), "{out}");
+    assert!(err.contains("assumed: the cluster runs PostgreSQL 17"), "{err}");
+}
+
+#[test]
+fn a_parameter_that_the_inventory_changes_is_no_manual_change() {
+    let (out, _) = preview(["backup: {repository: /mnt/backup}", ""], "diff", 0);
+    assert!(out.contains("archive_command") && !out.contains("manual"), "{out}");
+}
