@@ -1,9 +1,11 @@
 """The files of a major upgrade: the archive for the standbys, and the renames, interrupted at every call."""
 
 import contextlib
+import gzip
 import io
 import itertools
 import os
+import tarfile
 import tempfile
 import unittest
 from pathlib import Path
@@ -59,6 +61,16 @@ class Archive(unittest.TestCase):
     def test_a_catalog_of_many_compressed_blocks_arrives_whole(self):
         catalog = " ".join(map(str, range(3 * standby.BLOCK_BYTES // 2)))
         self.assertTrue(self.upgrade(["base/5/20", "base/5/30_init"], catalog)["base/5/1259"] == catalog)
+
+    def test_an_archive_that_ends_between_two_files_is_refused(self):
+        with tempfile.TemporaryDirectory(dir=fast_directory()) as root:
+            write(root, {f"{cluster}/{name}": "x" for cluster in ("old", "new") for name in ("PG_VERSION", f"pg_wal/{SEGMENT}")})
+            archive = io.BytesIO()
+            standby.pack(f"{root}/old", 15, f"{root}/new", 17, SEGMENT, archive)
+            plain = gzip.decompress(archive.getvalue())
+            end = tarfile.open(fileobj=io.BytesIO(plain)).getmembers()[-1].offset
+            with self.assertRaisesRegex(OSError, "incomplete"):
+                standby.unpack(io.BytesIO(gzip.compress(plain[:end])), f"{root}/old", f"{root}/upgraded", None)
 
     def test_a_missing_table_is_refused(self):
         with self.assertRaises(Refusal):

@@ -146,4 +146,7 @@ def unpack(source: IO[bytes], old: str, new: str, wal: str | None) -> None:
                     raise Refusal("upgrade_missing_file", own)
         # gzip verifies its checksum only at the end of the stream.
         compressed.read()
+    # An archive that is cut between two blocks has valid checksums. This file is its last entry.
+    if not os.path.exists(f"{new}/PG_VERSION"):
+        raise OSError("the archive of the files that pg_upgrade has created is incomplete")
     open(f"{new}/standby.signal", "xb").close()

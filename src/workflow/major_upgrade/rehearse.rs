@@ -35,10 +35,10 @@ pub struct Prediction {
 }
 
 impl Prediction {
-    /// Returns the expected pause. Unpacking the files on a standby takes about as long as packing them.
+    /// Returns the expected pause. A standby copies, unpacks and syncs the files in turn, in about three times the time of packing them.
     pub const fn pause(&self) -> Duration {
         let Rehearsed { upgrade_ms, pack_ms, analyze_ms, .. } = self.measured;
-        let files_ms = upgrade_ms.saturating_add(pack_ms.saturating_mul(2));
+        let files_ms = upgrade_ms.saturating_add(pack_ms.saturating_mul(4));
         let started_ms = analyze_ms.saturating_add(self.measured.rebuilt.milliseconds);
         Duration::from_millis(files_ms.saturating_add(started_ms).saturating_add(RESTART_MS))
     }
