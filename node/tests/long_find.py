@@ -112,6 +112,12 @@ class Find(ScratchCluster):
         ]  # fmt: skip
         self.assertEqual(self.found("log"), expected)
 
+    def test_a_truncation_names_all_its_tables(self):
+        self.commit("CREATE TABLE items (order_id int REFERENCES orders);")
+        self.commit("TRUNCATE log;")
+        emptied = self.commit("TRUNCATE orders CASCADE;")
+        self.assertEqual(self.found("orders"), [(emptied, "truncated", ["public.items", "public.orders"])])
+
     def test_a_table_is_followed_through_a_detach_a_swap_and_a_rewrite(self):
         inserted = self.commit("INSERT INTO log SELECT generate_series(0, 199);")
         deleted = self.commit("DELETE FROM orders WHERE id > 100;")

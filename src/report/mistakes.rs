@@ -17,7 +17,7 @@ const HEAD: [Phrase; 7] = [
 ];
 
 /// A row names at most this many tables.
-const NAMED: usize = 5;
+const NAMED: usize = 50;
 
 /// Returns a row for each transaction.
 pub fn mistakes(found: &[Mistake], style: Style) -> String {
@@ -43,7 +43,12 @@ fn cells(mistake: &Mistake, style: Style) -> [String; 7] {
         MistakeKind::DroppedDatabase => msg!("dropped database"),
     };
     let rows = |count: u64| if mistake.action == MistakeKind::Changed { count.to_string() } else { "-".to_owned() };
-    let more = mistake.tables.len().checked_sub(NAMED).filter(|count| *count > 0).map(|count| msg!("{count} more"));
+    let more = mistake
+        .tables
+        .len()
+        .checked_sub(NAMED)
+        .filter(|count| *count > 0)
+        .map(|count| msg!("{count} more in `--json`"));
     let tables =
         Message::list(mistake.tables.iter().take(NAMED).map(|name| Message::verbatim(plain(name))).chain(more));
     [

@@ -135,16 +135,17 @@ class Finder:
         for oid, name in databases.items() if names.wanted or commit.deleted else ():
             if origins := from_backup.excluded_origins(self.workspace.data, oid):
                 return origins
-            tables = names.look(server, oid, name, within(commit.locked, oid), within(commit.deleted, oid))
-            before[oid] = {number: table for number, table in tables.items() if table["named"] or not names.wanted}
+            before[oid] = names.look(server, oid, name, within(commit.locked, oid), within(commit.deleted, oid))
             names.learn_strangers(server, oid, name, within(commit.locked, oid))
         if databases and commit.deleted:
             stepped.advance(server, find_copy.record_end(commit.lsn, commit.length, self.archive.segment_bytes), commit.lsn)
             for oid, name in databases.items():
                 after = names.look(server, oid, name, set(before[oid]), set())
-                for kind, affected in outcomes(commit, oid, before[oid], after).items():
-                    self.add(commit, kind, affected)
-                if commit.has_replaced_twice and (doubtful := rewritten(commit, oid, before[oid], after)):
+                wanted = {number: table for number, table in before[oid].items() if table["named"] or not names.wanted}
+                for kind, affected in outcomes(commit, oid, wanted, after).items():
+                    # The repair of TRUNCATE CASCADE needs the other tables too, and no later step could name them.
+                    self.add(commit, kind, outcomes(commit, oid, before[oid], after)[kind] if kind == "truncated" else affected)
+                if commit.has_replaced_twice and (doubtful := rewritten(commit, oid, wanted, after)):
                     self.notes.append(notice("find_rewritten", commit.xid, commit.time, ", ".join(doubtful)))
         return []
 

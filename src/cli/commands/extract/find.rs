@@ -1,6 +1,6 @@
 //! Prints the result of `quorate extract --find`.
 
-use quorate::backup::Mistakes;
+use quorate::backup::{MistakeKind, Mistakes};
 use quorate::message::{msg, plural};
 use quorate::report;
 use serde_json::json;
@@ -8,6 +8,9 @@ use serde_json::json;
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
 use crate::cli::output;
+
+/// As `LARGEST` in `find_scan.py`.
+const LARGEST: usize = 10;
 
 pub(super) fn show(context: &Context, verb: &str, found: Mistakes) -> Result<(), Failure> {
     let Mistakes { since, until, transactions, omitted, wal_bytes, used_copy, notes } = found;
@@ -39,8 +42,21 @@ pub(super) fn show(context: &Context, verb: &str, found: Mistakes) -> Result<(),
             "{count} earlier drops and truncations are not listed; `--table` narrows the list"
         ));
     }
+    let count = |kind| transactions.iter().filter(|one| one.action == kind).count();
+    if count(MistakeKind::Changed) >= LARGEST {
+        context.remark(msg!(
+            "only the {count} largest changes are listed; a later `--since` shows smaller ones",
+            count = LARGEST
+        ));
+    }
     context.hint(msg!(
         "To get the data from just before a transaction, replace `--find` and `--since` with `--before ID`, and add `--output FILE` or `--into NAME`."
     ));
+    if count(MistakeKind::Dropped) > 0 {
+        context.hint(msg!("After a drop, add `--dependents` to get the views and foreign keys too."));
+    }
+    if count(MistakeKind::Truncated) > 0 {
+        context.hint(msg!("After a truncation, name each table of its row with `--table`."));
+    }
     Ok(())
 }
