@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, OnceCell};
 
-use quorate::cluster::ClusterName;
+use quorate::cluster::Cluster;
 use quorate::observe::Outdated;
 
 /// The value of `--ignore` that turns the comparison off.
@@ -11,8 +11,8 @@ pub(super) const CHECK: &str = "inventory.outdated";
 /// The comparison of the inventory file with the stored generations. A command makes it at most once.
 #[derive(Debug, Default)]
 pub(super) struct Comparison {
-    /// The cluster name and the text of the file.
-    pub(super) file: OnceCell<(ClusterName, String)>,
+    /// The content and the text of the file.
+    pub(super) file: OnceCell<(Cluster, String)>,
     pub(super) result: OnceCell<Option<Outdated>>,
     pub(super) is_shown: Cell<bool>,
     pub(super) is_written: Cell<bool>,

@@ -22,7 +22,7 @@ impl Context {
     pub(crate) fn cluster_of(&self, text: &str) -> Result<Cluster, Failure> {
         let (cluster, warnings) = inventory::load_for(self.purpose, text, &self.inventory)?;
         self.warn(&warnings);
-        self.comparison.file.get_or_init(|| (cluster.name.clone(), text.to_owned()));
+        self.comparison.file.get_or_init(|| (cluster.clone(), text.to_owned()));
         Ok(cluster)
     }
 

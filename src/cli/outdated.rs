@@ -4,7 +4,7 @@
 //! only if it has a problem to report, so that it costs nothing on a healthy cluster.
 
 use jiff::Timestamp;
-use quorate::cluster::{ClusterName, exit};
+use quorate::cluster::{Cluster, exit};
 use quorate::health::{Finding, Level};
 use quorate::host::Fleet;
 use quorate::inventory::{self, Purpose};
@@ -46,7 +46,7 @@ impl Context {
     /// Compares the file with the generations on the connected hosts. A host that fails is reported by the command's own queries.
     pub(crate) async fn compare_inventory(&self, fleet: &Fleet) {
         if let Some(cluster) = self.uncompared_cluster() {
-            self.compare_with(Box::pin(Inventories::read(fleet, cluster)).await.ok());
+            self.compare_with(Box::pin(Inventories::read(fleet, &cluster.name)).await.ok());
         }
     }
 
@@ -104,7 +104,7 @@ impl Context {
         Some(OutdatedRecord { message: self.headline(outdated), hints: [self.advice()], outdated })
     }
 
-    fn uncompared_cluster(&self) -> Option<&ClusterName> {
+    fn uncompared_cluster(&self) -> Option<&Cluster> {
         self.comparison.file.get().filter(|_| self.comparison.result.get().is_none()).map(|(cluster, _)| cluster)
     }
 

@@ -9,7 +9,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::error::ObserveError;
-use crate::cluster::ClusterName;
+use crate::cluster::{Cluster, ClusterName};
 use crate::host::journal::{self, Record};
 use crate::host::{Fleet, Host, HostError, Listing, StoredInventory, reached_nodes, split_answers};
 
@@ -45,14 +45,15 @@ impl Inventories {
     }
 
     /// Reads them after a command has closed its connections. Only the hosts that accepted its login are contacted, so no timeout
-    /// and no failed login is repeated.
-    pub async fn read_from_reached_hosts(cluster: &ClusterName) -> Option<Self> {
+    /// and no failed login is repeated. The hosts of another site have the same cluster name, but their own inventory.
+    pub async fn read_from_reached_hosts(cluster: &Cluster) -> Option<Self> {
         let list = |node| async move {
             let host = Host::connect(&node, RECONNECT_LIMIT).await.ok()?;
-            let listing = Listing::parse(&host.run(&Listing::query(cluster)).await.ok()?.text())?;
+            let listing = Listing::parse(&host.run(&Listing::query(&cluster.name)).await.ok()?.text())?;
             Some((host, listing))
         };
-        let mut pending: FuturesUnordered<_> = reached_nodes().into_iter().map(list).collect();
+        let own = reached_nodes().into_iter().filter(|node| cluster.node(&node.name).is_some());
+        let mut pending: FuturesUnordered<_> = own.map(list).collect();
         let (mut listings, mut deadline) = (Vec::new(), Instant::now() + RECONNECT_LIMIT);
         while let Ok(Some(response)) = timeout_at(deadline, pending.next()).await {
             if let Some(listing) = response {

@@ -231,6 +231,7 @@ fn planned_switchovers() {
     copy("sites").play(parts![
         operation::standby_site,
         switchover::there_and_back,
+        switchover::a_refusal_keeps_its_hint,
         switchover::failure_before_the_promotion,
         switchover::killed_runs,
         operation::failover_in_each_site,

@@ -44,6 +44,16 @@ pub(crate) fn there_and_back(stage: &mut Stage) {
     assert_eq!(stage.everywhere("SELECT count(*) FROM pg_replication_slots WHERE database = 'lab'"), ["0"; 3]);
 }
 
+/// The command has also connected to the other site, whose inventory differs.
+pub(super) fn a_refusal_keeps_its_hint(stage: &mut Stage) {
+    TOKYO.run(stage, &["pause"]).exits(0);
+    for site in [TOKYO, OSAKA] {
+        let refusal = text(&site.run(stage, &switch_to(OSAKA)).exits(5));
+        assert!(refusal.contains("quorate resume") && !refusal.contains("outdated"), "{refusal}");
+    }
+    TOKYO.run(stage, &["resume"]).exits(0);
+}
+
 /// The standby site stops replaying after the checks have passed.
 pub(super) fn failure_before_the_promotion(stage: &mut Stage) {
     let leader = OSAKA.leader(stage);
