@@ -1,4 +1,5 @@
 //! Compatibility with earlier releases. `README.md` describes the fixtures.
 
 mod files;
+mod unfinished;
 mod verify;

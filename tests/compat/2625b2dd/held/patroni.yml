@@ -1,0 +1,1 @@
+    'recovery_min_apply_delay': '2147483s'
