@@ -25,17 +25,13 @@ take)
     tar -C target/debug -xf "$kept" || rm -rf target/debug
     ;;
 keep)
-    [ -d target/debug/deps ] && [ ! -f "$kept" ] || exit 0
+    [ -d target/debug/build ] && [ ! -f "$kept" ] || exit 0
     mkdir -p "$cache"
     # One at a time: of the others no clone is likely to ask again.
     rm -f "$cache"/*.tar "$cache"/*.sum
     part=$cache/part.$$
     trap 'rm -f "$part"' EXIT
-    own='quorate quorate_lab offline lab scale'
-    excluded=
-    for name in $own; do excluded="$excluded --exclude=$name-* --exclude=lib$name-*"; done
-    # shellcheck disable=SC2086 # a list of options without blanks
-    tar -C target/debug $excluded -cf "$part" deps build .fingerprint
+    tar -C target/debug --anchored --exclude='build/quorate*' -cf "$part" build
     mv "$part" "$kept"
     (cd "$cache" && sha256sum "$key.tar" >"$key.sum")
     ;;

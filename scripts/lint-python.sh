@@ -4,7 +4,7 @@ set -eu
 cd "$(dirname "$0")/.."
 
 # The versions are pinned, so that a new release cannot fail an unchanged commit.
-tools="ruff==0.17.8 mypy==2.5.0"
+tools="ruff==0.17.9 mypy==2.5.0"
 environment=${XDG_CACHE_HOME:-$HOME/.cache}/quorate/python-linters
 if [ "$(cat "$environment/installed" 2>/dev/null)" != "$tools" ] || ! "$environment/bin/mypy" --version >/dev/null 2>&1; then
     echo "lint: installing $tools in $environment"

@@ -39,8 +39,10 @@ pub(super) fn agent(
     login: Option<&Secret>,
     limits: Limits,
 ) -> Result<Agent, ArtifactError> {
+    #[expect(deprecated, reason = "the other provider is slow to compile, and adds only post-quantum key exchange")]
+    let tls = TlsConfig::builder().unversioned_rustls_crypto_provider(rustls::crypto::ring::default_provider().into());
     let config = Agent::config_builder()
-        .tls_config(TlsConfig::builder().root_certs(roots(artifacts)?).build())
+        .tls_config(tls.root_certs(roots(artifacts)?).build())
         .proxy(proxy(url, artifacts, login, |name| std::env::var(name).ok())?)
         .http_status_as_error(false)
         // A length that is announced must be that of the file.
@@ -89,7 +91,7 @@ fn proxy(
     if !matches!(asked.protocol(), ProxyProtocol::Http | ProxyProtocol::Https) {
         return Err(ArtifactError::Proxy { from_environment });
     }
-    let mut builder = Proxy::builder(asked.protocol()).host(asked.host()).port(asked.port());
+    let mut builder = Proxy::builder(asked.protocol()).host(asked.host()).port(asked.port()).force_tunnel(true);
     let login = login.and_then(|login| login.expose().split_once(':'));
     let user = login.map(|(user, _)| user).or_else(|| asked.username());
     let password = login.map(|(_, password)| password).or_else(|| asked.password());

@@ -62,7 +62,9 @@ name!(
     |text| {
         checked(text, 63, LETTER_OR_DIGIT, |c| c.is_ascii_alphanumeric(), |c| matches!(c, '-' | '_' | '.'))?;
         if text.split('.').any(|label| label.is_empty() || label.starts_with('-') || label.ends_with('-')) {
-            return Err(InvalidName(msg!("the name must not end with '-' or '.', and must not contain '..', '.-' or '-.'")));
+            return Err(InvalidName(msg!(
+                "the name must not end with '-' or '.', and must not contain '..', '.-' or '-.'"
+            )));
         }
         Ok(())
     }

@@ -291,3 +291,13 @@ fn the_sudoers_rules_need_no_setting_that_sudo_rs_lacks() {
     assert_eq!(active, [r#""ops" ALL=(root) NOPASSWD: /usr/bin/timeout, /bin/sh"#]);
     assert!(rules.contains("# Defaults:\"ops\" !requiretty\n"), "{rules}");
 }
+
+#[test]
+fn yaml_that_is_not_strictly_valid_is_still_read() {
+    for text in ["# \u{1b}[0m \u{93}pasted\u{94}", "x-rules:\n  - 'host all all\n  samenet'", "x-words: [cat, |x, >y]"]
+    {
+        let files = Files::of(RELEASES[4]);
+        files.append("quorate.yml", &format!("{text}\n"));
+        assert_eq!(files.cluster().nodes.len(), 3, "{text}");
+    }
+}

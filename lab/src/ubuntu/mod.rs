@@ -37,7 +37,7 @@ fn tools(event: &(dyn Fn(Message) + Sync)) -> Result<PathBuf, Error> {
     cache::ensure(TOOLS, &cache::key(&[TOOLS_SCRIPT]), event, &|building| {
         if !machine::on_path("cargo") {
             return Err(Error(msg!(
-                "simulated Ubuntu 26.04 needs cargo to compile uutils coreutils and sudo-rs; install Rust 1.88 or later and add cargo to root's PATH"
+                "simulated Ubuntu 26.04 needs cargo to compile uutils coreutils and sudo-rs; install Rust 1.100 or later and add cargo to root's PATH"
             )));
         }
         let start = Instant::now();
