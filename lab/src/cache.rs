@@ -20,7 +20,7 @@ use super::{Error, files, pgdg, repository, seal, ubuntu, wait};
 /// Where images and repositories are kept.
 const CACHE: &str = "/var/cache/quorate/lab";
 /// How long another command's build is waited for.
-const BUILD_LIMIT: Duration = Duration::from_secs(15 * 60);
+const BUILD_LIMIT: Duration = Duration::from_mins(15);
 
 /// The thing of that kind and key, built by `build` in the folder it is given if it isn't there.
 pub(super) fn ensure(

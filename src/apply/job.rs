@@ -71,7 +71,7 @@ impl Job {
             Some(JobStatus { state: JobState::Succeeded, .. }) => return output(host, &self.name, self.title()).await,
             Some(JobStatus { state: JobState::Failed { exit_code }, log, .. }) => (FailureKind::Exit, exit_code, log),
             Some(JobStatus { state: JobState::Stalled, log, .. }) => (FailureKind::JobStalled, 0, log),
-            other => (FailureKind::JobLost, 0, other.map(|status| status.log).unwrap_or_default()),
+            other => (FailureKind::JobLost, 0, other.map_or_default(|status| status.log)),
         };
         let (host, step, said) = (host.name.to_string(), self.title(), last_lines(&log));
         Err(ApplyError::Step(Box::new(StepFailure { host, step, kind, code, said })))

@@ -191,7 +191,7 @@ pub(crate) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32,
         })
     };
     on_all(run.fleet, |host| {
-        let files = desired.nodes.get(&host.name).map(|node| node.files.as_slice()).unwrap_or_default();
+        let files = desired.nodes.get(&host.name).map_or_default(|node| node.files.as_slice());
         let paths: Vec<String> = files.iter().map(|file| file.path.clone()).collect();
         let (record, settings) = if is_database_node(&host.name) {
             (record(&roles, &paths), &desired.dcs)

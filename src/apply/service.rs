@@ -15,7 +15,7 @@ use crate::plan::FileChanges;
 use crate::protocol::{Request, UnitAction};
 
 /// The time limit for stopping services. PostgreSQL's shutdown checkpoint can take long on slow disks.
-pub(crate) const STOP_LIMIT: Duration = Duration::from_secs(1500);
+pub(crate) const STOP_LIMIT: Duration = Duration::from_mins(25);
 
 /// Returns the call that performs an action on a service's unit.
 pub(crate) fn control(service: ComponentName, action: UnitAction) -> Call {

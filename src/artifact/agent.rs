@@ -26,7 +26,7 @@ impl Default for Limits {
         Self {
             connect: Duration::from_secs(10),
             silence: Duration::from_secs(30),
-            attempt: Duration::from_secs(900),
+            attempt: Duration::from_mins(15),
             largest: 512 << 20,
         }
     }

@@ -145,7 +145,7 @@ impl ToMessage for ArtifactError {
             Self::Unreachable { file, reasons } => msg!("could not download {file}: {reasons}"),
             Self::Checksum { file, from, looks, wanted, got } => {
                 let mismatch = msg!("checksum mismatch for {file} from {from}: expected SHA-256 {wanted}, got {got}");
-                let looks = looks.map(|looks| looks.to_message()).unwrap_or_default();
+                let looks = looks.map_or_default(|looks| looks.to_message());
                 Message::clauses([mismatch, looks, msg!("nothing was unpacked")])
             }
             Self::Host { host, file, said } => msg!("{host} could not download {file}: {said}"),

@@ -78,7 +78,7 @@ pub async fn expire(cluster: &Cluster, operator: &Operator, planned: &PlannedExp
         return Err(unreachable.into_values().collect::<Vec<_>>().into());
     }
     fleet.leave_out(unreachable);
-    let repository = cluster.backup.as_ref().map(|backup| backup.repository.to_string()).unwrap_or_default();
+    let repository = cluster.backup.as_ref().map_or_default(|backup| backup.repository.to_string());
     let request = TaskRequest::Backup(BackupTask::Expire { repository, labels: planned.labels.clone() });
     let work = async |fleet: &Fleet| {
         admit(cluster, fleet, Command::ExpireBackups).await.map_err(ApplyError::from)?;

@@ -13,7 +13,7 @@ use crate::message::{Phrase, ToMessage};
 use crate::protocol::{BackupTask, TaskRequest, TaskResult};
 
 /// The time limit of one task. A backup or a restore of a large database can take days.
-pub const TIME_LIMIT: Duration = Duration::from_secs(7 * 86_400);
+pub const TIME_LIMIT: Duration = Duration::from_hours(168);
 
 /// The result of a task on a host that has responded.
 pub(crate) type Answer<T> = Result<T, ScriptFailure>;

@@ -92,7 +92,7 @@ fn parses(parser: &mut clap::Command, words: &[String], is_inline: bool) -> bool
         | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => is_partial,
         ErrorKind::InvalidSubcommand => is_inline && words[1] == "COMMAND",
         ErrorKind::InvalidValue | ErrorKind::ValueValidation => {
-            let value = error.get(clap::error::ContextKind::InvalidValue).map(ToString::to_string).unwrap_or_default();
+            let value = error.get(clap::error::ContextKind::InvalidValue).map_or_default(ToString::to_string);
             let Some(position) = words.iter().position(|word| *word == value && is_placeholder(word)) else {
                 // Prose may name an option without its value.
                 return value.is_empty() && is_inline;

@@ -52,7 +52,7 @@ pub(super) fn report(root: &clap::Command, error: &Error, arguments: &[OsString]
 
 /// Returns a detail of the parser's error, or an empty text.
 fn context(error: &Error, kind: ContextKind) -> String {
-    error.get(kind).map(ContextValue::to_string).unwrap_or_default()
+    error.get(kind).map_or_default(ContextValue::to_string)
 }
 
 /// Returns the hint that lists the values of an option.

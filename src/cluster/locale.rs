@@ -132,7 +132,7 @@ impl Locale {
             (LocaleProvider::Libc, Some(name)) => {
                 // Without a codeset, the C library would choose a legacy encoding.
                 let codeset = name.codeset.and_then(Encoding::parse).unwrap_or(encoding).codeset;
-                let modifier = name.modifier.map(|modifier| format!("@{modifier}")).unwrap_or_default();
+                let modifier = name.modifier.map_or_default(|modifier| format!("@{modifier}"));
                 (format!("{}.{codeset}{modifier}", name.base), None)
             }
         };

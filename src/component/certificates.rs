@@ -163,7 +163,7 @@ fn subject<'a>(cluster: &'a Cluster, node: &'a Node, purpose: Purpose) -> (Vec<&
 /// Returns the DNS names and the addresses that clients connect to. A standby site forwards its clients to the active one.
 fn entry(cluster: &Cluster) -> (Vec<&str>, Vec<IpAddr>) {
     let (mut names, mut addresses) = own_entry(cluster);
-    let (remote_names, remote_addresses) = cluster.other_site().map(own_entry).unwrap_or_default();
+    let (remote_names, remote_addresses) = cluster.other_site().map_or_default(own_entry);
     for name in remote_names {
         add_missing(&mut names, Some(name));
     }

@@ -57,7 +57,7 @@ pub(crate) fn masked(live: Option<&str>, desired: &str, secrets: &Secrets) -> (O
         .map(|(line, slot)| {
             let word = slot.as_ref().map_or(HIDDEN, |slot| {
                 let index = seen.entry(slot.key).or_default();
-                let values = there.get(slot.key).map(Vec::as_slice).unwrap_or_default();
+                let values = there.get(slot.key).map_or_default(Vec::as_slice);
                 let own = slot.value(line).unwrap_or_default();
                 // The same key several times: the one in the same place, if there are as many.
                 let same = if values.len() == all(slot.key) {

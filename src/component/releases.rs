@@ -88,7 +88,7 @@ fn finding(
     let others: Vec<&str> = faults.map(|fault| fault.name).collect();
     let others = (!others.is_empty()).then(|| msg!("other known bugs: {bugs}", bugs = others.join(", ")));
     let text = Message::clauses([text].into_iter().chain(others));
-    let remedy = better(component, version).map(|better| upgrade_hint(cluster, component, better)).unwrap_or_default();
+    let remedy = better(component, version).map_or_default(|better| upgrade_hint(cluster, component, better));
     Some(Finding::degraded(ID, "cluster", text).naming(nodes.iter().copied()).remedy(remedy))
 }
 

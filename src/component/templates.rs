@@ -254,7 +254,7 @@ impl Templates {
             Some(asked) => Err(TemplateError::Condition {
                 name: name.to_owned(),
                 asked: asked.clone(),
-                given: context.as_object().map(|map| map.keys().cloned().collect()).unwrap_or_default(),
+                given: context.as_object().map_or_default(|map| map.keys().cloned().collect()),
             }),
         }
     }

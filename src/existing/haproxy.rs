@@ -90,7 +90,7 @@ fn sections(text: &str) -> Vec<Section<'_>> {
             let from = words.iter().skip_while(|word| **word != "from").nth(1);
             let defaults = all.iter().rfind(|one| one.kind == "defaults" && from.is_none_or(|name| one.name == *name));
             let inherits = from.is_some() || is_listed("listen frontend backend", kind);
-            let lines = defaults.filter(|_| inherits).map(|one| one.lines.clone()).unwrap_or_default();
+            let lines = defaults.filter(|_| inherits).map_or_default(|one| one.lines.clone());
             all.push(Section { kind, name: words.get(1).copied().unwrap_or(kind), inherited: lines.len(), lines });
         } else if let Some(section) = all.last_mut() {
             section.lines.push(words);

@@ -108,7 +108,7 @@ impl Record {
     /// As a line, with its end.
     pub fn line(&self) -> String {
         // Such a record always has a text in JSON.
-        serde_json::to_string(self).map(|line| line + "\n").unwrap_or_default()
+        serde_json::to_string(self).map_or_default(|line| line + "\n")
     }
 }
 

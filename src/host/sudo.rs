@@ -107,7 +107,7 @@ impl Root {
 
     /// Returns the line that goes before all other input.
     pub(super) fn line(self) -> String {
-        self.password.map(|password| format!("{}\n", password.expose())).unwrap_or_default()
+        self.password.map_or_default(|password| format!("{}\n", password.expose()))
     }
 }
 

@@ -85,7 +85,7 @@ impl Draft {
             self.require(
                 node,
                 "address",
-                &scalar(&existing.address(host).map(|address| address.to_string()).unwrap_or_default()),
+                &scalar(&existing.address(host).map_or_default(|address| address.to_string())),
             );
             if !are_default {
                 self.require(
@@ -150,7 +150,7 @@ impl Draft {
     }
 
     fn postgresql(&mut self, existing: &Existing) {
-        let entries = existing.catalog().map(import::entries).unwrap_or_default();
+        let entries = existing.catalog().map_or_default(import::entries);
         let (values, objects): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| entry.group.is_empty());
         for entry in values {
             self.add(None, "postgresql", entry.text);
@@ -159,7 +159,7 @@ impl Draft {
             self.set(None, "postgresql.md5_passwords", "yes");
         }
         self.parameters(existing);
-        let rules = existing.primary().map(|(_, server)| existing.rules(server).kept).unwrap_or_default();
+        let rules = existing.primary().map_or_default(|(_, server)| existing.rules(server).kept);
         for rule in
             rules.iter().filter(|rule| rule.split(' ').all(|word| !word.contains('=') || !is_confidential(word)))
         {

@@ -148,7 +148,7 @@ fn database(catalog: &Catalog, database: &SourceDatabase, cluster_locale: &[Stri
 
 pub(super) fn entries(catalog: &Catalog) -> Vec<Entry> {
     let template = catalog.databases.iter().find(|database| database.name == "template0");
-    let cluster_locale = template.map(locale).unwrap_or_default();
+    let cluster_locale = template.map_or_default(locale);
     let has_md5 = catalog.roles.iter().any(|role| {
         role.has("login")
             && role.password.as_deref() == Some("md5")

@@ -78,13 +78,13 @@ fn edited(file: &[u8], before: &Lookup, edits: &[Edit<'_>], ascii: bool) -> Opti
     let mut ends_in_a_line = !text.trim_start_matches('\u{feff}').is_empty() && !text.ends_with('\n');
     let mut added = String::new();
     for &Edit { key, value, keeps_line } in edits {
-        let new = value.map(|value| line(key, value)).unwrap_or_default();
+        let new = value.map_or_default(|value| line(key, value));
         let Some(number) = before.line_of(key) else {
             added.push_str(&new);
             continue;
         };
         let mark = if number == 1 && text.starts_with('\u{feff}') { "\u{feff}" } else { "" };
-        let old = before.get(key).filter(|_| keeps_line).map(|old| format!("# {}", line(key, old))).unwrap_or_default();
+        let old = before.get(key).filter(|_| keeps_line).map_or_default(|old| format!("# {}", line(key, old)));
         *lines.get_mut(number.checked_sub(1)?)? = encode(&format!("{mark}{old}{new}"), encoding)?;
         ends_in_a_line &= number < lines.len();
     }

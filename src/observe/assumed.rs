@@ -80,9 +80,8 @@ impl<'a> AssumedCluster<'a> {
             context.cluster.nodes.iter().filter_map(|node| Some((node, desired.nodes.get(&node.name)?)))
         {
             let installed = self.desired.nodes.get(&node.name).filter(|_| self.has(node));
-            let mut state = installed
-                .map(|installed| ObservedNode::assumed(installed, self.cluster.name.as_str()))
-                .unwrap_or_default();
+            let mut state =
+                installed.map_or_default(|installed| ObservedNode::assumed(installed, self.cluster.name.as_str()));
             state.add_missing_units(wanted);
             let host = hosts.entry(node.name.clone()).or_default();
             if let Some((installed, former)) = installed.zip(self.hosts.get(&node.name)) {

@@ -213,7 +213,7 @@ impl Events {
 
     /// How far each action is that was begun, in the order in which that was said.
     pub(crate) fn actions(&self) -> Vec<(String, ActionState)> {
-        self.actions.lock().map(|actions| actions.clone()).unwrap_or_default()
+        self.actions.lock().map_or_default(|actions| actions.clone())
     }
 
     /// Does an action of the plan between its two events.

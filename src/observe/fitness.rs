@@ -104,7 +104,7 @@ fn python(context: &RunContext<'_>, node: &Node, survey: &Survey) -> Option<Vers
         context.cluster.asked(Daemon::Patroni).1.unwrap_or(platform::of(os).ok()?.proven_version(Daemon::Patroni));
     let root =
         node.runs(ComponentName::Patroni).then(|| component::parts::program_root(ComponentName::Patroni, version));
-    let bundled = context.bundle.map(|bundle| bundle.manifest.packages.as_slice()).unwrap_or_default();
+    let bundled = context.bundle.map_or_default(|bundle| bundle.manifest.packages.as_slice());
     platform::prescribed_python(os, &survey.pythons, root.as_deref(), bundled)
 }
 

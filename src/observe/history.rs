@@ -70,7 +70,7 @@ pub async fn history(cluster: &Cluster) -> Result<History, ObserveError> {
     for run in runs.iter_mut().filter(|run| run.result == Ending::Ok && !recorded.contains(&run.generation)) {
         let pair =
             run.generation.and_then(|number| inventories.get(&number.checked_sub(1)?).zip(inventories.get(&number)));
-        run.changes = pair.map(|(former, text)| key_changes(former, text)).unwrap_or_default();
+        run.changes = pair.map_or_default(|(former, text)| key_changes(former, text));
     }
     let current = generations.iter().map(|generation| generation.number).max();
     Ok(History { runs, current, kept, unreachable })

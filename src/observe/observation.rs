@@ -286,7 +286,7 @@ impl Observation {
     /// Returns the interpreter with Patroni's libraries on a host. It is that of the running Patroni if the target version is neither
     /// installed nor part of the plan, as in an operator's command between an upgrade of quorate and the next `apply`.
     pub(crate) fn python(&self, name: &NodeName) -> String {
-        let target = self.hosts.get(name).map(|host| host.python.clone()).unwrap_or_default();
+        let target = self.hosts.get(name).map_or_default(|host| host.python.clone());
         let running = self.state(name).and_then(|state| {
             let is_installed = state.programs.keys().any(|root| target.starts_with(&format!("{root}/")));
             let is_planned = self.plan.nodes.contains_key(name);

@@ -12,7 +12,7 @@ use crate::plan::{Hosts, releases};
 use crate::protocol::{ReleaseStep, TaskRequest, TaskResult};
 
 /// The time limit for reading the catalogs of all databases.
-const CATALOG_LIMIT: Duration = Duration::from_secs(900);
+const CATALOG_LIMIT: Duration = Duration::from_mins(15);
 
 /// Decides the standing of each node, if a change of release is in progress.
 pub(super) async fn decide(

@@ -38,8 +38,7 @@ impl ObservedNode {
         }
         for service in wanted.services.iter().chain(&wanted.reload_only_services) {
             let program = wanted.programs.iter().find(|program| program.component == service.component);
-            let program =
-                program.map(|program| format!("{}/bin/{}", program.root, program.component)).unwrap_or_default();
+            let program = program.map_or_default(|program| format!("{}/bin/{}", program.root, program.component));
             node.units.insert(
                 service.unit.clone(),
                 UnitState { program, started: STARTED, ..unit("loaded", "active", "enabled") },

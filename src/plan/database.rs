@@ -64,7 +64,7 @@ fn pending_restarts<'a>(
     let mut waits: BTreeMap<&NodeName, Waits> = BTreeMap::new();
     for node in situation.cluster.database_nodes() {
         let database = cluster_state.databases.get(&node.name).filter(|_| changes);
-        let mut one = database.map(|database| waiting(node, database, &wanted, change)).unwrap_or_default();
+        let mut one = database.map_or_default(|database| waiting(node, database, &wanted, change));
         let local = parts.get(&node.name).and_then(|parts| parts.get(&ComponentName::Patroni));
         let local = local.into_iter().flat_map(|need| &need.restart_database);
         let server = cluster_state.databases.get(&node.name);

@@ -222,7 +222,7 @@ fn difference(
         created: !there,
         unread: there && live.is_none(),
         retired: false,
-        keys: old.as_deref().map(|old| changes(&file.path, old, &new)).unwrap_or_default(),
+        keys: old.as_deref().map_or_default(|old| changes(&file.path, old, &new)),
         comments_only: !same && live.is_some_and(|live| changes(&file.path, live, file.content.expose()).is_empty()),
         attributes,
     }

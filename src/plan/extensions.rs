@@ -55,7 +55,7 @@ pub(super) fn unmanaged(situation: PlanInputs<'_>) -> Vec<Reason> {
         .difference(&wanted)
         .map(|one| msg!("{object} is no longer managed and is not dropped", object = one.to_message()))
         .collect();
-    let last = applied(situation.hosts).map(|last| last.extensions.as_slice()).unwrap_or_default();
+    let last = applied(situation.hosts).map_or_default(|last| last.extensions.as_slice());
     for old in last.iter().filter(|old| !old.is_retained) {
         let name = &old.name;
         match situation.desired.extensions.iter().find(|one| one.name == *name) {

@@ -134,7 +134,7 @@ impl SavedPlan {
 
     /// As a file's text.
     pub fn text(&self) -> String {
-        serde_json::to_string_pretty(self).map(|text| text + "\n").unwrap_or_default()
+        serde_json::to_string_pretty(self).map_or_default(|text| text + "\n")
     }
 
     /// What of the operator's side has moved, which can be said before any host is asked.
@@ -213,7 +213,7 @@ fn of_node(situation: PlanInputs<'_>, name: &NodeName, node: &ObservedNode, salt
     let mut see = |subject: String, what: String| drop(seen.insert(subject, what));
     for (path, entry) in &node.entries {
         let owner = format!("{}:{} {:04o}", entry.owner, entry.group, entry.mode);
-        let sum = node.sums.get(path).map(|sum| format!(" {}", salted(sum))).unwrap_or_default();
+        let sum = node.sums.get(path).map_or_default(|sum| format!(" {}", salted(sum)));
         see(path.clone(), format!("{owner}{sum}"));
     }
     for (name, unit) in &node.units {

@@ -80,7 +80,7 @@ pub(super) fn outdated_servers(host: &HostView) -> Vec<IpAddr> {
 
 /// Returns the dedicated proxies among the VRRP peers in a host's outdated `keepalived.conf`.
 pub(super) fn outdated_dedicated_peers(host: &HostView) -> BTreeSet<IpAddr> {
-    host.live.get(keepalived::CONFIGURATION).map(String::as_str).map(keepalived::dedicated_peers).unwrap_or_default()
+    host.live.get(keepalived::CONFIGURATION).map(String::as_str).map_or_default(keepalived::dedicated_peers)
 }
 
 /// Returns the VIP in a host's outdated `keepalived.conf`. The inventory may have no VIP any more.

@@ -116,8 +116,7 @@ impl<'a> PlanInputs<'a> {
         }
         let begun = |name: &String| self.states().any(|node| node.begun.iter().any(|one| one.roles.contains(name)));
         let is_new = self.bootstrap().is_some();
-        let changed =
-            self.leader_database().map(|database| postgresql::wrong_roles(self.cluster, database)).unwrap_or_default();
+        let changed = self.leader_database().map_or_default(|database| postgresql::wrong_roles(self.cluster, database));
         let differs =
             |name: &&String| is_new || begun(name) || !self.role_was_applied(name) || changed.contains_key(*name);
         self.desired.roles.keys().filter(differs).cloned().collect()

@@ -135,8 +135,8 @@ impl Difference {
             nodes: Vec::new(),
             file: None,
             key: setting.path.clone(),
-            from: setting.from.as_deref().map(json).unwrap_or_default(),
-            to: setting.to.as_deref().map(json).unwrap_or_default(),
+            from: setting.from.as_deref().map_or_default(json),
+            to: setting.to.as_deref().map_or_default(json),
             derived: self.derived.contains(&setting.path),
         }));
         let resets = self.running.iter().filter(|one| one.by_system && action.verb() == Verb::Reset);

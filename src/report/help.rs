@@ -99,7 +99,7 @@ fn subcommands(command: &Command, groups: &[CommandGroup], style: Style) -> Vec<
     let row = |subcommand: &Command| -> Row {
         let mut text = match subcommand.get_name() {
             "help" => style.translate(phrase!("Print the help of a command")),
-            _ => translated(&subcommand.get_about().map(ToString::to_string).unwrap_or_default(), style),
+            _ => translated(&subcommand.get_about().map_or_default(ToString::to_string), style),
         };
         let aliases = subcommand.get_visible_aliases().collect::<Vec<_>>().join(", ");
         if !aliases.is_empty() {
@@ -142,7 +142,7 @@ fn row(argument: &Arg, style: Style) -> Row {
         let values: Vec<_> = argument.get_possible_values().into_iter().filter(|value| !value.is_hide_set()).collect();
         if values.iter().any(|value| value.get_help().is_some()) {
             value_lines.extend(values.iter().map(|value| {
-                let help = value.get_help().map(ToString::to_string).unwrap_or_default();
+                let help = value.get_help().map_or_default(ToString::to_string);
                 format!("- {}: {}", value.get_name(), translated(&help, style))
             }));
         } else if !values.is_empty() {
@@ -219,13 +219,13 @@ fn catalog_id(paragraph: &str) -> &str {
 }
 
 fn about(command: &Command) -> String {
-    command.get_long_about().or(command.get_about()).map(ToString::to_string).unwrap_or_default()
+    command.get_long_about().or(command.get_about()).map_or_default(ToString::to_string)
 }
 
 fn after_help(command: &Command) -> String {
-    command.get_after_help().map(ToString::to_string).unwrap_or_default()
+    command.get_after_help().map_or_default(ToString::to_string)
 }
 
 fn argument_help(argument: &Arg) -> String {
-    argument.get_long_help().or(argument.get_help()).map(ToString::to_string).unwrap_or_default()
+    argument.get_long_help().or(argument.get_help()).map_or_default(ToString::to_string)
 }

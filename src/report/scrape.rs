@@ -48,7 +48,7 @@ pub(super) fn cluster_and_site(cluster: &Cluster) -> String {
 
 /// Returns the label `site` as a further entry of a YAML mapping, or nothing.
 pub(super) fn site_label(cluster: &Cluster) -> String {
-    cluster.site.as_ref().map(|site| format!(", site: {}", quoted(site.name.as_str()))).unwrap_or_default()
+    cluster.site.as_ref().map_or_default(|site| format!(", site: {}", quoted(site.name.as_str())))
 }
 
 /// Returns a YAML string. Without quotes, a name such as `no` or `1e3` would have another type.

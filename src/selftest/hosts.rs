@@ -11,7 +11,7 @@ use crate::host::{Command, Fleet, Held, Host, Output, split_answers};
 use crate::message::{Message, msg};
 
 /// How long the search of all local disks may take.
-const SEARCH_LIMIT: Duration = Duration::from_secs(900);
+const SEARCH_LIMIT: Duration = Duration::from_mins(15);
 
 /// Connections to all nodes that stay open while a long command runs on the control machine.
 pub(super) struct Connections {

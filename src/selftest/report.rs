@@ -123,7 +123,7 @@ impl Report {
                 let _ = writeln!(text, "{step:<12} unfinished");
                 continue;
             };
-            let time = result.ms.map(|ms| format!(" ({}.{} s)", ms / 1000, ms % 1000 / 100)).unwrap_or_default();
+            let time = result.ms.map_or_default(|ms| format!(" ({}.{} s)", ms / 1000, ms % 1000 / 100));
             let _ = writeln!(text, "{step:<12} {}{time}", result.outcome);
             for note in &result.notes {
                 let _ = writeln!(text, "  {}", note.english());

@@ -557,7 +557,7 @@ fn without_the_secrets_file_render_shows_the_same_masked_files() {
         // Certificates follow from the secret: without it there are only examples.
         all.filter(|(path, _)| path.extension().is_none_or(|ending| ending != "pem")).collect()
     };
-    assert!(under("with") == under("without"));
+    assert_eq!(under("with"), under("without"));
     let (_, err) = exits(&run(folder.path(), &["render", "-o", "c", "--with-secrets"]), 2);
     assert!(err.contains("would change all passwords"), "{err}");
 }

@@ -72,7 +72,7 @@ impl World {
                 String::new()
             }
             "job-output" => state.outputs[job?].clone(),
-            "read-dump" => state.dumps.get(name).map(|_| "rows".to_owned()).unwrap_or_default(),
+            "read-dump" => state.dumps.get(name).map_or_default(|_| "rows".to_owned()),
             "write-dump" => {
                 state.dumps.insert(name.clone());
                 String::new()

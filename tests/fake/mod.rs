@@ -660,7 +660,7 @@ impl World {
             "workflow" | "reboot-state" | "reboot" | "check-programs" | "check-sshd" => {
                 at_once(0, self.workflow_command(name, command))
             }
-            "holder" => at_once(0, self.machines[name].lock.as_ref().map(|lock| lock.line.clone()).unwrap_or_default()),
+            "holder" => at_once(0, self.machines[name].lock.as_ref().map_or_default(|lock| lock.line.clone())),
             "retire" | "remove-data" | "remove-rest" | "forget" => {
                 let (code, text) = self.remove(name, command);
                 at_once(code, text)

@@ -334,7 +334,7 @@ impl World {
                 Some(path) => machine.generations.last_key_value().and_then(|(_, kept)| kept.files.get(path)),
                 None => machine.live.get(path),
             };
-            let body = file.map(super::machine::Live::text).unwrap_or_default();
+            let body = file.map_or_default(super::machine::Live::text);
             let body = body.trim_end_matches('\n');
             writeln!(text, "={path} {} {}\n{body}", i32::from(file.is_none()), body.len()).unwrap();
         }

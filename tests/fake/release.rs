@@ -113,7 +113,7 @@ impl World {
             text += &section("programs", "/usr/lib/postgresql/17/bin");
             text += &section("built", &format!("debian-{}-amd64", if is_former { "12" } else { release }));
         }
-        let file = machine.live.get(CONFIGURATION).map(super::Live::text).unwrap_or_default();
+        let file = machine.live.get(CONFIGURATION).map_or_default(super::Live::text);
         for (tag, value) in file.lines().filter_map(|line| line.trim().split_once(' ')) {
             if ["os_change:", "indexed_with:"].contains(&tag) {
                 text += &section(tag, value);

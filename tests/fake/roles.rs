@@ -112,7 +112,7 @@ impl World {
 
     /// Checks that the leader's `pg_hba.conf` admits a proxy whose keepalived starts.
     pub(super) fn check_proxy_is_admitted(&mut self, name: &NodeName) {
-        let hba = self.leader.as_ref().map(|leader| self.members[leader].hba.concat()).unwrap_or_default();
+        let hba = self.leader.as_ref().map_or_default(|leader| self.members[leader].hba.concat());
         if !hba.is_empty() && !hba.contains(&self.addresses[name]) {
             self.violation(format!("{name} can get the VIP before pg_hba.conf admits it"));
         }

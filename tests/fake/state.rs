@@ -47,7 +47,7 @@ pub(super) fn state(machine: &Machine, args: &[String], clock: f64) -> String {
                 }
             }
             "identity" if machine.units.get("patroni.service").is_some_and(|unit| unit.started > 0.0) => {
-                let text = machine.live.get(name).map(super::Live::text).unwrap_or_default();
+                let text = machine.live.get(name).map_or_default(super::Live::text);
                 text.lines().for_each(|line| add("identity", format!("{line}\n")));
             }
             "unit" => add("units", unit(machine, name, clock)),

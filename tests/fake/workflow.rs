@@ -23,7 +23,7 @@ impl World {
         match (command.id, command.args.first().map(String::as_str)) {
             ("workflow", Some("read")) => {
                 let record = workflows.records.get(name);
-                return record.map(|(time, text)| format!("{:.0}\n{text}\n", self.clock - time)).unwrap_or_default();
+                return record.map_or_default(|(time, text)| format!("{:.0}\n{text}\n", self.clock - time));
             }
             ("workflow", Some("write")) => {
                 drop(workflows.records.insert(name.clone(), (self.clock, command.args[1].clone())));

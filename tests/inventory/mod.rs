@@ -3,8 +3,6 @@
 //!
 //! `UPDATE=1 cargo test --test offline inventory::` rewrites what is recorded: read the diff before you commit it.
 
-#![expect(clippy::expect_used, reason = "a test fails by panicking")]
-
 mod addresses;
 mod as_written;
 mod causes;

@@ -10,10 +10,7 @@ fn errors(db03: &str, lines: &str, routes: &str) -> String {
         "cluster: ha\nvip: 10.0.0.9\nnodes:\n  - {{name: db01, address: 10.0.0.1}}\n  - {{name: db02, address: 10.0.0.2}}\n  \
          - {{name: db03, address: 10.0.0.3, {db03}}}\n{lines}\nhaproxy: {{routes: [{routes}]}}\n"
     );
-    inventory::load_with_warnings(&text, Path::new("ha.yml"))
-        .err()
-        .map(|errors| format!("{errors:?}"))
-        .unwrap_or_default()
+    inventory::load_with_warnings(&text, Path::new("ha.yml")).err().map_or_default(|errors| format!("{errors:?}"))
 }
 
 #[test]

@@ -94,7 +94,7 @@ fn command(run: &Run<'_>, node: &NodeName, all: &[Connection<'_>]) -> Command {
             _ => {}
         }
     }
-    let address = run.context.cluster.node(node).map(|node| node.address.to_string()).unwrap_or_default();
+    let address = run.context.cluster.node(node).map_or_default(|node| node.address.to_string());
     Command::new("test-connections", msg!("testing the connections to the other nodes"), include_str!("test.sh"))
         .args([address, ATTEMPT_SECONDS.to_string(), greetings.to_string()])
         .args([Vec::from_iter(ports), targets, vrrp_targets, vrrp_sources].map(|words| words.join(" ")))

@@ -33,7 +33,7 @@ async fn query(
     options: &str,
     statement: &str,
 ) -> Result<Output, ApplyError> {
-    let programs = run.observation.hosts.get(&host.name).map(|view| view.programs.clone()).unwrap_or_default();
+    let programs = run.observation.hosts.get(&host.name).map_or_default(|view| view.programs.clone());
     let connection = format!(
         "host={} port={} user={REPLICATION_ROLE} dbname=postgres target_session_attrs=read-write connect_timeout=3 {options}",
         migration.source.join(","),

@@ -18,7 +18,7 @@ use crate::observe::{Event, Events, ObserveError, RemovalView, RunContext, admit
 use crate::plan::{self, DataFate, KEPT, RemovalItem, RemovalKind, RemovalStage, RemovalStep};
 
 /// The time limit for deleting data directories, which can contain millions of files.
-const DATA_LIMIT: Duration = Duration::from_secs(4 * 3600);
+const DATA_LIMIT: Duration = Duration::from_hours(4);
 
 /// Stops all jobs. It is a script, because `destroy` must work on a host without Python.
 const STOP_JOBS: &str = "systemctl stop 'quorate-job-*.service'";
@@ -213,10 +213,10 @@ impl Removing<'_> {
         let keeps_running = planned.stage.keeps_running();
         let database = keeps_running == Some(KeepsRunning::Database);
         let host = self.seen.hosts.get(node).filter(|_| database);
-        let bin = host.map(|host| host.programs.clone()).unwrap_or_default();
+        let bin = host.map_or_default(|host| host.programs.clone());
         let data = host.map(|host| host.folder(ComponentName::Postgresql).to_owned());
         let vip = self.context.cluster.vip().filter(|_| keeps_running == Some(KeepsRunning::Vip));
-        let vip = vip.map(|vip| vip.address.to_string()).unwrap_or_default();
+        let vip = vip.map_or_default(|vip| vip.address.to_string());
         let kinds = [RemovalKind::Service, RemovalKind::File, RemovalKind::Reload];
         Command::new("retire", title, include_str!("../retire.sh"))
             .args(kinds.map(|kind| of(kind).len().to_string()))

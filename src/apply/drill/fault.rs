@@ -57,7 +57,7 @@ pub(super) async fn cause(run: &Run<'_>, planned: &PlannedDrill) -> Result<Durat
         }
         Drill::IsolateLeader | Drill::IsolateStandby => {
             let node = cluster.node(name).ok_or_else(|| ApplyError::not_connected(name))?;
-            let unit = cluster.vip_of(node).map(|_| ComponentName::Keepalived.unit()).unwrap_or_default();
+            let unit = cluster.vip_of(node).map_or_default(|_| ComponentName::Keepalived.unit());
             command.arg("isolate").args([seconds, unit, node.address.to_string(), ports(cluster)])
         }
         Drill::Switchover => {

@@ -13,7 +13,7 @@ use crate::observe::{Event, Events, RunContext, millis};
 use crate::protocol::{JobProgress, JobState, JobStatus};
 
 /// A build fails when the size of its directory has not changed for this long. One compiler run takes seconds.
-const STALL_LIMIT: Duration = Duration::from_secs(900);
+const STALL_LIMIT: Duration = Duration::from_mins(15);
 
 const NAME_PREFIX: &str = "build-";
 

@@ -65,7 +65,7 @@ async fn install(run: &Run<'_>, host: &Host, change: PackageChange) -> Result<()
             return Ok(());
         }
         let Some(reason) = packages::repair_ssh(events, host, sshd_worked, installer).await? else { return Ok(()) };
-        let said = updated.as_ref().err().map(|failure| failure.said.clone()).unwrap_or_default();
+        let said = updated.as_ref().err().map_or_default(|failure| failure.said.clone());
         let failure = StepFailure { host: host.name.to_string(), step: title, kind: FailureKind::Exit, code: 1, said };
         Err(ApplyError::from(PackageFailure::new(
             failure,

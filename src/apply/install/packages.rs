@@ -28,7 +28,7 @@ const WOULD_REPLACE: i32 = 80;
 const LOGIN_LIMIT: Duration = Duration::from_secs(15);
 
 /// Packages come over whatever line the site has.
-pub(super) const PACKAGES_LIMIT: Duration = Duration::from_secs(1800);
+pub(super) const PACKAGES_LIMIT: Duration = Duration::from_mins(30);
 
 /// Serializes the commands that replace packages. It holds the SSH failure of a host, after which no other host may start.
 #[derive(Default)]

@@ -45,7 +45,7 @@ pub(crate) async fn leave(run: &Run<'_>, node: &NodeName, only: Option<NodeRole>
 
 fn data_directory(observation: &Observation, host: &Host) -> String {
     let seen = observation.hosts.get(&host.name);
-    seen.map(|seen| seen.folder(ComponentName::Postgresql).to_owned()).unwrap_or_default()
+    seen.map_or_default(|seen| seen.folder(ComponentName::Postgresql).to_owned())
 }
 
 /// Returns the command that stops and disables the services of a host or of one role, those for clients first and etcd last.
@@ -57,8 +57,7 @@ fn stop_and_disable(run: &Run<'_>, host: &Host, only: Option<NodeRole>, stops_da
     let units: Vec<String> = services.map(|service| service.unit.clone()).collect();
     let vip = cluster.vip().filter(|_| only.is_none()).map(|vip| vip.address.to_string());
     let seen = observation.hosts.get(&host.name).filter(|_| stops_database);
-    let (programs, data) =
-        seen.map(|seen| (seen.programs.clone(), data_directory(observation, host))).unwrap_or_default();
+    let (programs, data) = seen.map_or_default(|seen| (seen.programs.clone(), data_directory(observation, host)));
     let title = match only {
         Some(role) => msg!("stopping and disabling the services of the role {role}", role = role.as_str()),
         None => msg!("stopping and disabling all services"),

@@ -30,7 +30,7 @@ pub(super) async fn stop_service(
     // One unit, no files and no reloads. The two empty arguments mean that PostgreSQL is not stopped.
     let command = Command::new("retire", msg!("stopping {service}", service = component), include_str!("../retire.sh"))
         .args(["1", "0", "0"])
-        .arg(vip.map(|vip| vip.to_string()).unwrap_or_default())
+        .arg(vip.map_or_default(|vip| vip.to_string()))
         .args(["", ""])
         .arg(component.unit())
         .timeout(STOP_LIMIT);

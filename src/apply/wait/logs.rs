@@ -14,7 +14,7 @@ pub(crate) async fn of_all_hosts(run: &Run<'_>, unit: &str) -> String {
     let role = ComponentName::ALL.into_iter().find(|name| name.as_str() == unit).and_then(ComponentName::role);
     let runs_it = |host: &Host| role.is_none_or(|role| run.context.cluster.has_role(&host.name, role));
     for (name, answer) in run.fleet.ask_some(|host| runs_it(host).then(|| last_lines(unit))).await {
-        for line in answer.map(|output| output.text()).unwrap_or_default().lines() {
+        for line in answer.map_or_default(|output| output.text()).lines() {
             text.extend([name.as_str(), " ", unit, ": ", line, "\n"]);
         }
     }
@@ -23,7 +23,7 @@ pub(crate) async fn of_all_hosts(run: &Run<'_>, unit: &str) -> String {
 
 /// Returns the last lines of a unit's journal on one host, or nothing if the host does not respond.
 pub(crate) async fn of_host(host: &Host, unit: &str) -> String {
-    host.run(&last_lines(unit)).await.map(|output| output.text()).unwrap_or_default()
+    host.run(&last_lines(unit)).await.map_or_default(|output| output.text())
 }
 
 fn last_lines(unit: &str) -> Command {

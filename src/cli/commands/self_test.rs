@@ -238,7 +238,7 @@ fn show(context: &Context, result: &StepResult) -> Result<(), Failure> {
         Outcome::Failed | Outcome::Interrupted => style.bad(word),
         Outcome::Skipped | Outcome::NotRun => style.warning(word),
     };
-    let time = result.ms.map(|ms| format!(" ({} s)", ms.div_ceil(1000))).unwrap_or_default();
+    let time = result.ms.map_or_default(|ms| format!(" ({} s)", ms.div_ceil(1000)));
     output::print(&format!("{:<12} {word}{time}\n", result.name));
     for line in result.notes.iter().flat_map(|note| style.lines(0, &style.translate(note))) {
         output::print(&format!("  {line}\n"));

@@ -67,7 +67,7 @@ fn example_commands_parse_and_are_never_wrapped() {
         root.build();
         for command in tree(&root) {
             let page = command.clone().render_help().to_string();
-            let details = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+            let details = command.get_after_help().map_or_default(ToString::to_string);
             for example in details.lines().filter(|line| line.starts_with("  quorate ")) {
                 assert!(page.lines().any(|line| line == example), "{example}\n{page}");
                 // The odd parts are in single quotes.
@@ -141,7 +141,7 @@ fn section(command: &Command) -> String {
     if !aliases.is_empty() {
         writeln!(text, "Aliases: {}.", aliases.join(", ")).unwrap();
     }
-    let details = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let details = command.get_after_help().map_or_default(ToString::to_string);
     let (notes, examples) = details.split_once("Examples:\n").unwrap_or((&details, ""));
     if !notes.is_empty() {
         writeln!(text, "\n{}", notes.trim_end()).unwrap();
@@ -164,7 +164,7 @@ fn table<'a>(arguments: impl Iterator<Item = &'a Arg>) -> String {
 }
 
 fn row(argument: &Arg) -> String {
-    let short = argument.get_short().map(|short| format!("`-{short}`, ")).unwrap_or_default();
+    let short = argument.get_short().map_or_default(|short| format!("`-{short}`, "));
     let mut sentences = vec![argument.get_help().unwrap().to_string()];
     if argument.get_action().takes_values() {
         let values = argument.get_possible_values().into_iter().map(|value| match value.get_help() {

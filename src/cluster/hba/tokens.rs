@@ -40,7 +40,7 @@ pub fn fields(line: &str) -> Result<Vec<Field<'_>>, Message> {
         let Some(&(start, _)) = characters.peek().filter(|(_, next)| *next != '#') else { return Ok(fields) };
         let token = token(&mut characters)?;
         let (end, next) = characters.peek().copied().unwrap_or((line.len(), ' '));
-        let mut tokens = list.and_then(|_| fields.pop()).map(|field| field.tokens).unwrap_or_default();
+        let mut tokens = list.and_then(|_| fields.pop()).map_or_default(|field| field.tokens);
         tokens.push(token);
         let start = list.unwrap_or(start);
         fields.push(Field { written: line.get(start..end).unwrap_or_default(), tokens });

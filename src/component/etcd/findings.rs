@@ -162,7 +162,7 @@ fn leader(cluster: &Cluster, answers: &Answers<'_>) -> Finding {
     }
     match (views.len(), leaders.as_slice()) {
         (1, [leader]) => {
-            let term = views.first().map(|(_, term)| term.clone()).unwrap_or_default();
+            let term = views.first().map_or_default(|(_, term)| term.clone());
             let all = cluster.voters().count();
             Finding::ok(
                 ID,

@@ -108,7 +108,7 @@ impl ToMessage for ExtensionUse {
 /// # Errors
 /// [`RenderError`] as for [`Inputs::nodes`].
 pub fn managed_extensions(inputs: Inputs) -> Result<Vec<ManagedExtension>, RenderError> {
-    Ok(inputs.running(ComponentName::Postgresql)?.first().map(of_node).unwrap_or_default())
+    Ok(inputs.running(ComponentName::Postgresql)?.first().map_or_default(of_node))
 }
 
 /// Returns the extensions of the inventory, with the packages for a node.
@@ -151,7 +151,7 @@ fn preload<'a>(postgresql: &Postgresql, libraries: impl Iterator<Item = &'a str>
     let mut libraries = libraries.peekable();
     libraries.peek()?;
     let own = postgresql.parameters.iter().find(|(name, _)| name.as_str() == PRELOAD);
-    let mut list = own.map(|(_, value)| value.to_string().trim().to_owned()).unwrap_or_default();
+    let mut list = own.map_or_default(|(_, value)| value.to_string().trim().to_owned());
     for library in libraries {
         if !Extension::is_preloaded(library, &list) {
             let separator = if list.is_empty() { "" } else { "," };

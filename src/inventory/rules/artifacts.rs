@@ -211,7 +211,7 @@ fn by(pin: &Pin, install: Option<InstallMethod>) -> bool {
 }
 
 fn asked(name: &str, version: Option<Version>, install: Option<InstallMethod>) -> String {
-    let version = version.map(|version| format!(" {version}")).unwrap_or_default();
-    let install = install.map(|install| format!(" (`install: {install}`)")).unwrap_or_default();
+    let version = version.map_or_default(|version| format!(" {version}"));
+    let install = install.map_or_default(|install| format!(" (`install: {install}`)"));
     format!("{name}{version}{install}")
 }

@@ -15,7 +15,7 @@ pub(super) fn check(context: &mut Context<'_>) {
     let cluster = context.cluster;
     for written in list(Some(context.root), "nodes") {
         let node = cluster.database_nodes().find(|node| Some(node.name.as_str()) == text(Some(written), "name"));
-        for (value, title, help) in node.map(|node| conflicts(context, node, written)).unwrap_or_default() {
+        for (value, title, help) in node.map_or_default(|node| conflicts(context, node, written)) {
             context.report(Diagnostic::new(Code::REPLICA, value.span, title).help(help));
         }
         if let Some(delay) = get(Some(written), "delay") {

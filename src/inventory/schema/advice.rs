@@ -120,7 +120,7 @@ fn with_more_or_fewer_words<'a>(key: &str, known: &[&'a str]) -> Option<&'a str>
 /// Returns the rest of a key that begins with a negation: `login` for `nologin`, `no_login` and `disable_login`.
 fn negated(key: &str) -> Option<&str> {
     let rest = ["not_", "non_", "no", "disable", "without", "skip"].iter().find_map(|word| key.strip_prefix(word))?;
-    Some(rest.trim_start_matches(['_', '-', ' '])).filter(|_| !key.starts_with("nod"))
+    (!key.starts_with("nod")).then(|| rest.trim_start_matches(['_', '-', ' ']))
 }
 
 /// Returns the hint for a key that means the opposite of a Boolean key, as `nologin` and `failover` do.

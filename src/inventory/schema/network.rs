@@ -44,7 +44,7 @@ pub(super) fn network(text: &str) -> Result<String, Refusal> {
     let mask = suffix.get(1..).and_then(|mask| mask.parse::<Ipv4Addr>().ok()).map(u32::from);
     let mask = mask.filter(|mask| mask.leading_ones() == mask.count_ones() && !written.contains(':'));
     let suffix = mask.map_or_else(|| suffix.to_owned(), |mask| format!("/{}", mask.leading_ones()));
-    let canonical = literal(written).map(|address| format!("{address}{suffix}")).unwrap_or_default();
+    let canonical = literal(written).map_or_default(|address| format!("{address}{suffix}"));
     if canonical.is_empty() && has_port(text) {
         return refuse(
             Code::ADDRESS,

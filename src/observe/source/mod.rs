@@ -94,7 +94,7 @@ pub(super) async fn catalog(host: &Host, port: u16, password: Option<&Secret>) -
     };
     let mut command = Command::new("source-catalog", msg!("reading the catalog of the source"), QUERY_SCRIPT)
         .args([&port.to_string(), include_str!("catalog.sql"), include_str!("contents.sql")])
-        .timeout(Duration::from_secs(1800));
+        .timeout(Duration::from_mins(30));
     if let Some(password) = password {
         command = command.variable("PGPASSWORD", password.expose());
     }
@@ -126,8 +126,7 @@ pub(super) async fn catalog(host: &Host, port: u16, password: Option<&Secret>) -
     catalog.origins = origins(host, paths).await.map_err(unreadable)?;
     let search =
         Command::new("unreadable-files", msg!("reading the catalog of the source"), include_str!("unreadable.sh"));
-    let files =
-        run(host, search.arg(&catalog.data_dir).timeout(Duration::from_secs(1800))).await.map_err(unreadable)?;
+    let files = run(host, search.arg(&catalog.data_dir).timeout(Duration::from_mins(30))).await.map_err(unreadable)?;
     catalog.unreadable = files.lines().map(str::to_owned).collect();
     Ok(catalog)
 }

@@ -37,7 +37,7 @@ pub(super) fn describe(situation: PlanInputs<'_>, plan: &Plan, difference: &Diff
     }
     let leader = situation.leader_database();
     let faults: BTreeMap<String, Message> =
-        leader.map(|leader| postgresql::wrong_roles(situation.cluster, leader)).unwrap_or_default();
+        leader.map_or_default(|leader| postgresql::wrong_roles(situation.cluster, leader));
     for one in &difference.objects {
         let Some(object) = Object::from_key(&one.name) else { continue };
         let is_missing = match (object, leader) {

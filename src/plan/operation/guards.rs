@@ -273,7 +273,7 @@ pub(in crate::plan) fn candidate(
     to: &NodeName,
 ) -> Option<Finding> {
     let fits = crate::plan::candidate(cluster, state, leader);
-    let instead = fits.map(|node| msg!("{node} can be promoted instead")).unwrap_or_default();
+    let instead = fits.map_or_default(|node| msg!("{node} can be promoted instead"));
     let refuse = |text: Message| Finding::down("change.candidate", to, Message::clauses([text, instead.clone()]));
     if cluster.node(to).is_some_and(|node| node.tags.nofailover) {
         return Some(refuse(has_nofailover(to)));
@@ -323,7 +323,7 @@ pub fn not_ready(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to:
     let unknown = Database::default();
     let replica = state.databases.get(to).unwrap_or(&unknown);
     let primary = state.databases.get(leader).filter(|_| !state.is_standby);
-    let lagging = primary.map(|primary| postgresql::lagging_slots(cluster, primary, replica)).unwrap_or_default();
+    let lagging = primary.map_or_default(|primary| postgresql::lagging_slots(cluster, primary, replica));
     let unprotected = primary.into_iter().flat_map(|primary| postgresql::unprotected_slots(cluster, primary, replica));
     let slots = unprotected.map(|name| {
         let (text, hint) = if lagging.contains(&name) {

@@ -16,7 +16,7 @@ use crate::plan::{Action, ActionKind, FileChanges, HostView, Origin, Plan, Prefl
 impl Preflight<'_> {
     /// Changes that the table of changes refuses, each with what to do instead.
     pub(in crate::plan) fn changes(&self, node: &Node) -> Vec<Finding> {
-        let refused = self.plan.map(|plan| plan.refused.as_slice()).unwrap_or_default();
+        let refused = self.plan.map_or_default(|plan| plan.refused.as_slice());
         // `identity` explains a major upgrade.
         let is_upgrade = |rule: &str| rule == "patroni.identity" && self.raised_version(node).is_some();
         let here = refused.iter().filter(|refusal| refusal.node == node.name && !is_upgrade(refusal.rule));

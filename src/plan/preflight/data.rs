@@ -54,7 +54,7 @@ impl Preflight<'_> {
         }
         let firewall = ComponentName::Firewalld.unit();
         // A distribution's own unit that only starts others is active after each boot, also where it has none to start.
-        let listeners = self.survey(node).map(|survey| survey.listeners.as_slice()).unwrap_or_default();
+        let listeners = self.survey(node).map_or_default(|survey| survey.listeners.as_slice());
         let serves = listeners.iter().any(|listener| listener.program == "postgres");
         let masked = self.desired.and_then(|desired| desired.nodes.get(&node.name)).map(|wanted| &wanted.masked);
         let idle = |unit: &String, pid: u32| pid == 0 && !serves && masked.is_some_and(|masked| masked.contains(unit));

@@ -227,7 +227,7 @@ impl Preflight<'_> {
                 msg!("the node's address is on {interface}", interface = facts.interface),
             ),
             Ok(facts) if own.is_some_and(|own| own != facts.interface.as_str()) => {
-                let own = own.map(String::as_str).unwrap_or_default();
+                let own = own.map_or_default(String::as_str);
                 let text = msg!(
                     "the VIP's subnet is on {interface}, but the node's address {address} is on {own}, so the nodes would not receive each other's VRRP advertisements",
                     interface = facts.interface,

@@ -45,7 +45,7 @@ impl Preflight<'_> {
                 } else {
                     Message::verbatim(&listener.program)
                 };
-                let pid = listener.pid.map(|pid| Message::verbatim(format!(" (PID {pid})"))).unwrap_or_default();
+                let pid = listener.pid.map_or_default(|pid| Message::verbatim(format!(" (PID {pid})")));
                 let program = Message::concat([program, pid]);
                 Some(msg!("port {port} is needed for {component}, but is in use by {program}"))
             })

@@ -26,7 +26,7 @@ pub fn args(cluster: &Cluster, node: &Node) -> Vec<String> {
     let daemons = platform::packaged(cluster).filter(|daemon| node.runs(daemon.component()));
     let others = crate::plan::versions::other_packages(cluster, node).into_iter().map(|(_, package)| package);
     let mut args = vec![
-        cluster.vip_of(node).map(|vip| vip.address.to_string()).unwrap_or_default(),
+        cluster.vip_of(node).map_or_default(|vip| vip.address.to_string()),
         cluster.firewall.mode.to_string(),
         watchdog.to_owned(),
         daemons.flat_map(platform::main_packages).map(str::to_owned).chain(others).collect::<Vec<_>>().join(" "),
@@ -119,7 +119,7 @@ fn network_file<'a>(line: &str, text: &impl Fn(&str) -> &'a str) -> Option<(Stri
     let path = text(&format!("link:{index}")).lines().find_map(|line| line.strip_prefix("NETWORK_FILE="))?;
     let name = path.trim_matches('"').rsplit('/').next()?;
     let is_valid = name.strip_suffix(".network").is_some() && !name.contains(|c: char| c.is_control() || c == '\\');
-    Some((address(line)?.0, name.to_owned())).filter(|_| is_valid)
+    is_valid.then_some((address(line)?.0, name.to_owned()))
 }
 
 /// Reads `installed etcd-server 3.5.16-4`.

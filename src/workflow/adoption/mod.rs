@@ -183,7 +183,7 @@ impl Workflow for Adoption {
         };
         Some(Recording {
             resume: resume.command().to_string(),
-            cancel: cancel.map(|goal| goal.command().to_string()).unwrap_or_default(),
+            cancel: cancel.map_or_default(|goal| goal.command().to_string()),
             valid_seconds: None,
             data: serde_json::to_value(&self.takeover).ok()?,
         })

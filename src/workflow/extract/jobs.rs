@@ -19,7 +19,7 @@ pub(super) const DUMP: &str = "extract";
 pub(super) const LOAD: &str = "extract-load";
 
 /// The host stops a job that reports nothing for this long. Counting a large table or building its index shows no progress.
-pub(super) const STALL_LIMIT: Duration = Duration::from_secs(12 * 3600);
+pub(super) const STALL_LIMIT: Duration = Duration::from_hours(12);
 
 /// The nodes on which an earlier run has left jobs that this run continues.
 #[derive(Default)]

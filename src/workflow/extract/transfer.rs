@@ -17,7 +17,7 @@ use crate::workflow::meter::Meter;
 use crate::workflow::session::out_of_order;
 
 const PIECE_BYTES: u64 = 16 << 20;
-const PIECE_LIMIT: Duration = Duration::from_secs(1800);
+const PIECE_LIMIT: Duration = Duration::from_mins(30);
 
 /// Arguments: the path, the offset and the length. The user postgres controls the directory, so root does not open it.
 const READ: &str = r#"cd / && setpriv --reuid=postgres --regid=postgres --clear-groups \

@@ -14,7 +14,7 @@ use crate::protocol::{JobProgress, JobState, RestoreStep, TaskRequest, TaskResul
 use crate::workflow::meter::Meter;
 
 /// The host stops a restore that reports nothing for this long. Before recovery, PostgreSQL flushes all restored files without a report.
-const STALL_LIMIT: Duration = Duration::from_secs(2 * 3600);
+const STALL_LIMIT: Duration = Duration::from_hours(2);
 
 /// Terminates the job and the temporary server, and removes the job's own files. The copy stays.
 pub(super) async fn forget(host: &Host) -> Result<(), ApplyError> {

@@ -24,7 +24,7 @@ pub(super) fn findings(
             ))
         }));
     }
-    let mut stale = primary.map(mismatches).unwrap_or_default();
+    let mut stale = primary.map_or_default(mismatches);
     if let Some((node, Libraries { release, .. })) = indexed_with.filter(|_| stale.is_empty()) {
         stale.push(msg!("they were built on {release}, and {node} has other rules for text"));
     }
