@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import time
 
+from ..common.files import output_file
 from ..common.texts import Refusal, notice
 from ..pgbackrest import restore_command
 from ..postgresql import side_copy, wal
@@ -176,7 +177,7 @@ def copy_files(paths: list[str], target: str, progress: Progress, done: int, tot
         written = max(written, files.written_by_workers(os.getpid()))
         progress.report("copy", min(done + written, total), total)
 
-    with open(os.memfd_create("errors"), "w+", encoding="utf-8", errors="replace") as errors:
+    with output_file() as errors:
         child = subprocess.Popen(["cp", "-RL", "--reflink=auto", "-t", target, "--", *paths], stdin=subprocess.DEVNULL, stderr=errors)
         side_copy.await_exit(child, report)
         if child.returncode != 0:

@@ -11,6 +11,7 @@ import threading
 import time
 import uuid
 
+from ..common.files import output_file
 from ..common.texts import Refusal
 from ..postgresql import sql
 from . import client as pgbackrest
@@ -72,7 +73,7 @@ def run_limited(site: Site, *arguments: str) -> None:
     if arguments[-1] != "backup":
         pgbackrest.run(site, *arguments, seconds={"check": stall_limit, "expire": EXPIRY_LIMIT}.get(arguments[-1], RESPONSE_LIMIT))
         return
-    with open(os.memfd_create("pgbackrest"), "w+", encoding="utf-8", errors="replace") as output:
+    with output_file() as output:
         command = pgbackrest.command(site, *arguments)
         code = new_replica.supervise(command, new_replica.transferred_mebibytes, stall_limit, output=output.fileno())
         if code != 0:

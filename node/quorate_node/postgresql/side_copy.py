@@ -15,6 +15,7 @@ import tempfile
 import threading
 import time
 
+from ..common.files import output_file
 from ..common.texts import Refusal
 from .installation import Installation
 from .sql import Server
@@ -90,7 +91,7 @@ def run(
     """Runs one of PostgreSQL's programs, and calls `poll` every second. The error has the program's output."""
     variables = {**os.environ, "PGUSER": "postgres", "PGOPTIONS": "-c statement_timeout=0 -c lock_timeout=0", **(environment or {})}
     # A server that the program starts would keep a pipe open.
-    with open(os.memfd_create(program), "w+", encoding="utf-8", errors="replace") as output:
+    with output_file() as output:
         command = [f"{programs['bin_dir']}/{program}", *arguments]
         child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, cwd=directory, env=variables)
         await_exit(child, poll)

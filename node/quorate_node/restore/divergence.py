@@ -8,6 +8,7 @@ import os
 import re
 import subprocess
 
+from ..common.files import output_file
 from ..pgbackrest.replica_choice import Declined
 from ..postgresql import wal
 
@@ -49,7 +50,7 @@ def history_for_rewind(history: wal.History, common: int) -> str:
 def records(site: Site, directory: str, manager: str, start: int, end: int) -> Iterator[str]:
     """Yields the records of one resource manager. The segments in `directory` are named as on timeline 1."""
     command = [site.program("pg_waldump"), "-p", directory, "-r", manager, "-s", wal.format_lsn(start), "-e", wal.format_lsn(end)]
-    with open(os.memfd_create("errors"), "w+", encoding="utf-8", errors="replace") as errors:
+    with output_file() as errors:
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=errors, errors="replace", env={"LC_ALL": "C"}) as child:
             yield from (line.rstrip() for line in child.stdout or () if line.startswith("rmgr: "))
         if child.returncode != 0:

@@ -7,6 +7,7 @@ import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
+from ..common.files import output_file
 from ..postgresql import wal
 from . import target
 from .damage import Fault
@@ -98,7 +99,7 @@ class Reader:
         start = ["-s", wal.format_lsn(self.position)] if self.position else []
         files = [self.files.local_name(first), self.files.local_name(last)]
         command = [self.archive.site.program("pg_waldump"), "-p", self.files.scratch, *start, *files]
-        with open(os.memfd_create("errors"), "w+", encoding="utf-8", errors="replace") as errors:
+        with output_file() as errors:
             with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=errors, env={"LC_ALL": "C", "TZ": "UTC"}) as child:
                 if child.stdout and start:
                     child.stdout.readline()
