@@ -138,7 +138,7 @@ pub(crate) fn run(stage: &mut Stage, events: &[(&Event, usize)]) {
             }
             stage.wait_until_healthy();
         }
-        assert_eq!(held.map(|held| held.cut(spared)).unwrap_or_default(), [""; 0], "{}", event.name);
+        assert_eq!(held.map_or_default(|held| held.cut(spared)), [""; 0], "{}", event.name);
         table.push([event.name.to_owned(), times.to_string(), wait_ms.to_string(), gap_ms.to_string()]);
     }
     eprintln!("\n{}", drawn(&table));

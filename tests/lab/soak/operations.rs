@@ -19,7 +19,7 @@ use crate::safety::AllowedLoss;
 const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Only ends a hang.
-const LONGEST_OPERATION: Duration = Duration::from_secs(900);
+const LONGEST_OPERATION: Duration = Duration::from_mins(15);
 
 const APPLY: [&str; 4] = ["apply", "--rotate-secrets", "--max-impact", "restart-leader"];
 

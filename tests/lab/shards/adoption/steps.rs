@@ -112,7 +112,7 @@ impl Adoption {
             (File::create(&path).expect("a file of ours"), || fs::read_to_string(&path).expect("a log"));
         let mut command = self.stage.command(&self.verb());
         let mut child = command.stdout(log.try_clone().expect("a file")).stderr(log).spawn().expect("it starts");
-        until_within(Duration::from_secs(1800), "the moment to kill `adopt`", || {
+        until_within(Duration::from_mins(30), "the moment to kill `adopt`", || {
             assert!(child.try_wait().expect("a child").is_none(), "`adopt` has ended too early:\n{}", output());
             has_arrived().then_some(())
         });
