@@ -2,48 +2,18 @@
 //!
 //! Aliases and merge keys are expanded here, within [`limits`]. An error in an aliased list or mapping points at its anchor.
 
+mod span;
 mod tabs;
 
 use std::collections::BTreeMap;
 
-use saphyr_parser::{Event, Parser, ScalarStyle, Span as YamlSpan, Tag};
+use saphyr_parser::{Event, Parser, ScalarStyle, Tag};
 
+pub(super) use self::span::Span;
 use super::diagnostic::{Code, Diagnostic};
 use super::encoding::UNDECODED;
 use super::limits;
 use crate::message::{Message, msg};
-
-/// A place in the text. Lines count from 1, columns (in characters) from 0.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub(super) struct Span {
-    /// The line on which it begins.
-    pub(super) line: usize,
-    /// The column at which it begins.
-    pub(super) column: usize,
-    /// The line on which it ends.
-    pub(super) end_line: usize,
-    /// The column behind its last character.
-    pub(super) end_column: usize,
-}
-
-impl Span {
-    /// The very beginning of the file.
-    pub(super) const START: Self = Self { line: 1, column: 0, end_line: 1, end_column: 1 };
-
-    /// One character.
-    pub(super) const fn point(line: usize, column: usize) -> Self {
-        Self { line, column, end_line: line, end_column: column + 1 }
-    }
-
-    fn from_yaml(span: YamlSpan) -> Self {
-        Self {
-            line: span.start.line(),
-            column: span.start.col(),
-            end_line: span.end.line(),
-            end_column: span.end.col(),
-        }
-    }
-}
 
 /// A value and its place.
 #[derive(Debug, Clone)]
@@ -171,9 +141,14 @@ pub(super) fn read(text: &str, anchors: Anchors, problems: &mut Vec<Diagnostic>)
     let mut reader =
         Reader { stack: Vec::new(), root: None, document: Span::START, anchored, values: 0, bytes: 0, problems };
     let spaced = tabs::after_colons_as_spaces(text);
-    let mut parser = Parser::new_from_str(&spaced);
+    let (mut parser, lines) = (Parser::new_from_str(&spaced), text.lines().collect::<Vec<_>>());
     while let Some(event) = parser.next_event() {
         let result = match event {
+            Ok((Event::Scalar(value, style @ (ScalarStyle::Literal | ScalarStyle::Folded), anchor, tag), span))
+                if !value.trim().is_empty() =>
+            {
+                reader.event(Event::Scalar(value, style, anchor, tag), Span::from_yaml(span).without_indicator(&lines))
+            }
             Ok((event, span)) => reader.event(event, Span::from_yaml(span)),
             Err(error) => {
                 let span = Span::point(error.marker().line().max(1), error.marker().col());

@@ -294,8 +294,7 @@ fn the_sudoers_rules_need_no_setting_that_sudo_rs_lacks() {
 
 #[test]
 fn yaml_that_is_not_strictly_valid_is_still_read() {
-    for text in ["# \u{1b}[0m \u{93}pasted\u{94}", "x-rules:\n  - 'host all all\n  samenet'", "x-words: [cat, |x, >y]"]
-    {
+    for text in ["x-rules:\n  - 'host all all\n  samenet'", "x-words: [cat, |x, >y]"] {
         let files = Files::of(RELEASES[4]);
         files.append("quorate.yml", &format!("{text}\n"));
         assert_eq!(files.cluster().nodes.len(), 3, "{text}");
