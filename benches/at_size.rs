@@ -5,13 +5,13 @@ use std::time::Instant;
 
 use quorate::cluster::shell_word;
 
-use super::outage_ms;
 use crate::base::Base;
 use crate::change::backups::with_backups;
 use crate::change::restores::{finish_backup, rewinding};
 use crate::change::scenario::selected;
 use crate::change::stage::{NODES, Stage};
 use crate::harness::{Run, fed, until};
+use crate::safety::Mode;
 use crate::shards::upgrade;
 
 fn sql(stage: &Stage, script: &str) -> String {
@@ -52,11 +52,11 @@ fn restore_at_size() {
     for megabytes in [50, 5000].repeat(3) {
         load(&stage, megabytes);
         stage.run(&["backup", "now", "--full"]).exits(0);
-        let (time, replica, mut took) = (make_mistake(&stage), a_replica(&stage), 0);
-        let outage = outage_ms(&mut stage, |stage| {
-            let restore = || stage.run(&["restore", "--time", &time, "--yes"]).exits(0);
-            took = rewinding(stage.lab(), 2, restore).took.as_secs();
-        });
+        // The writer of the safety checks is paused, because a restore discards rows.
+        let (time, replica, writer) = (make_mistake(&stage), a_replica(&stage), stage.client(Mode::Write, 5000, 1));
+        let (mark, restore) = (writer.good(), || stage.run(&["restore", "--time", &time, "--yes"]).exits(0));
+        let took = rewinding(stage.lab(), 2, restore).took.as_secs();
+        let outage = writer.since(mark).figures().gap_ms;
         let fetched = stage.root(replica, "journalctl -u patroni -o cat | grep 'need to copy' | tail -n 1");
         let wal = sql(&stage, "SELECT sum(size) / 2 ^ 20 FROM pg_ls_waldir()");
         eprintln!("{megabytes} MB: outage {outage} ms, command {took} s; {fetched}; the leader's pg_wal has {wal} MB");
