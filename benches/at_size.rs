@@ -43,26 +43,31 @@ fn make_mistake(stage: &Stage) -> String {
     time
 }
 
+/// Returns how much the last rewind of a replica has copied, which includes the leader's WAL.
+fn fetched(stage: &Stage) -> String {
+    let copied = stage.root(a_replica(stage), "journalctl -u patroni -o cat | grep 'need to copy' | tail -n 1");
+    format!("{copied}; pg_wal has {} MB", sql(stage, "SELECT sum(size)::bigint >> 20 FROM pg_ls_waldir()"))
+}
+
 /// Restores a small database and one of 5 GB in turn, each right after its bulk load.
 #[test]
 fn restore_at_size() {
     let mut stage = Stage::copy("bench-restore");
     with_backups(&mut stage);
-    let _pause = stage.safety().pause();
+    let pause = stage.safety().pause();
     for megabytes in [50, 5000].repeat(3) {
         load(&stage, megabytes);
         stage.run(&["backup", "now", "--full"]).exits(0);
         // The writer of the safety checks is paused, because a restore discards rows.
-        let (time, replica, writer) = (make_mistake(&stage), a_replica(&stage), stage.client(Mode::Write, 5000, 1));
+        let (time, writer) = (make_mistake(&stage), stage.client(Mode::Write, 5000, 1));
         let (mark, restore) = (writer.good(), || stage.run(&["restore", "--time", &time, "--yes"]).exits(0));
         let took = rewinding(stage.lab(), 2, restore).took.as_secs();
         let outage = writer.since(mark).figures().gap_ms;
-        let fetched = stage.root(replica, "journalctl -u patroni -o cat | grep 'need to copy' | tail -n 1");
-        let wal = sql(&stage, "SELECT sum(size) / 2 ^ 20 FROM pg_ls_waldir()");
-        eprintln!("{megabytes} MB: outage {outage} ms, command {took} s; {fetched}; the leader's pg_wal has {wal} MB");
+        eprintln!("{megabytes} MB: outage {outage} ms, command {took} s; {}", fetched(&stage));
         stage.run(&["restore", "--forget", "--yes"]).exits(0);
         finish_backup(&stage);
     }
+    drop(pause);
     stage.down();
 }
 
@@ -105,6 +110,8 @@ fn life() {
         let mut stage = upgrade::with_pooler_and_backups(Stage::copy_of(Base::Fifteen, "bench-life"));
         stage.stop_watching();
         load(&stage, *megabytes);
+        // Otherwise autovacuum would change every page at some point of the measurements.
+        sql(&stage, "VACUUM ANALYZE large, changed");
 
         let backup = plain(&stage, "pgbackrest --stanza=lab --type=full backup", "");
         compare(&stage, *megabytes, &["backup", "now", "--full"], backup);
@@ -123,8 +130,10 @@ fn life() {
         let extract = ["extract", "--time", &time, "--database", "lab", "--table", "changed", "--output"];
         compare(&stage, *megabytes, &[&extract[..], &[file.to_str().expect("a path")]].concat(), restore + dump);
         compare(&stage, *megabytes, &["restore", "--time", &time, "--yes"], restore + rewind);
+        eprintln!("{megabytes} MB, {}", fetched(&stage));
         finish_backup(&stage);
         compare(&stage, *megabytes, &["restore", "--undo", "--yes"], rewind);
+        eprintln!("{megabytes} MB, {}", fetched(&stage));
         stage.run(&["restore", "--forget", "--yes"]).exits(0);
         finish_backup(&stage);
 
