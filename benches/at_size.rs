@@ -71,6 +71,8 @@ fn restore_at_size() {
     stage.down();
 }
 
+const PLAIN_COPY: &str =
+    "PGPASSWORD=$1 pg_basebackup -U replicator -D $copy --checkpoint=fast -T /srv/fast/pg=$copy.space";
 /// Recovers a copy to the time `$1`, and leaves its server running.
 const PLAIN_RESTORE: &str = r#"
     pgbackrest --stanza=lab --pg1-path=$copy --type=time --target="$1" --target-action=promote --archive-mode=off \
@@ -118,7 +120,7 @@ fn life() {
         let time = make_mistake(&stage);
         stage.run(&["backup", "check"]).exits(0);
 
-        let copy = plain(&stage, "pg_basebackup -D $copy --checkpoint=fast -T /srv/fast/pg=$copy.space", "");
+        let copy = plain(&stage, PLAIN_COPY, stage.secret_of("replication"));
         plain(&stage, "rm -r $copy*", "");
         compare(&stage, *megabytes, &["reinit", a_replica(&stage), "--yes"], copy);
 
