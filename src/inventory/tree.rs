@@ -3,7 +3,6 @@
 //! Aliases and merge keys are expanded here, within [`limits`]. An error in an aliased list or mapping points at its anchor.
 
 mod span;
-mod tabs;
 
 use std::collections::BTreeMap;
 
@@ -140,8 +139,7 @@ pub(super) fn read(text: &str, anchors: Anchors, problems: &mut Vec<Diagnostic>)
     let anchored = (anchors == Anchors::Expand).then(BTreeMap::new);
     let mut reader =
         Reader { stack: Vec::new(), root: None, document: Span::START, anchored, values: 0, bytes: 0, problems };
-    let spaced = tabs::after_colons_as_spaces(text);
-    let (mut parser, lines) = (Parser::new_from_str(&spaced), text.lines().collect::<Vec<_>>());
+    let (mut parser, lines) = (Parser::new_from_str(text), text.lines().collect::<Vec<_>>());
     while let Some(event) = parser.next_event() {
         let result = match event {
             Ok((Event::Scalar(value, style @ (ScalarStyle::Literal | ScalarStyle::Folded), anchor, tag), span))
