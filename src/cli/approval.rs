@@ -103,6 +103,7 @@ impl Approval {
     /// Approves or refuses a plan. At a terminal, every change needs a confirmation. Without one, an impact above `reload` needs an
     /// option. A saved plan is already approved, except for the removal of protection. `--max-impact` approves no plan that hides a
     /// loss of data.
+    #[expect(clippy::result_large_err, reason = "an approval returns the error type of a run")]
     pub(crate) async fn ask(
         &self,
         context: &Context,

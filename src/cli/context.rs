@@ -79,6 +79,7 @@ impl Context {
     }
 
     /// Asks for the cluster name before an operation that can lose data. An empty line declines.
+    #[expect(clippy::result_large_err, reason = "an approval returns the error type of a run")]
     pub(crate) async fn name_typed(&self, name: &str, question: impl ToMessage) -> Result<(), ApplyError> {
         match self.typed(question).await.as_deref().map(str::trim) {
             Some(typed) if typed == name => Ok(()),

@@ -144,6 +144,7 @@ pub(crate) fn print_outcome(
 }
 
 /// Shows the plan, and asks at a terminal.
+#[expect(clippy::result_large_err, reason = "an approval returns the error type of a run")]
 pub(super) async fn ask(
     context: &Context,
     operation: &Operation,

@@ -153,6 +153,7 @@ impl Job<'_> {
     }
 
     /// Lists the items to remove, then asks for the cluster name.
+    #[expect(clippy::result_large_err, reason = "an approval returns the error type of a run")]
     async fn approve(&self, removal_view: &RemovalView) -> Result<(), ApplyError> {
         progress::flush().await;
         self.shown(removal_view).map_err(|failure| ApplyError::Bug(failure.message))?;

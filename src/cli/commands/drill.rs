@@ -149,6 +149,7 @@ fn run_drills(context: &Context, verb: &Run) -> Result<ExitCode, Failure> {
 }
 
 /// Shows the expected impact of each drill, and asks for the cluster name.
+#[expect(clippy::result_large_err, reason = "an approval returns the error type of a run")]
 async fn ask(
     context: &Context,
     verb: &Run,
