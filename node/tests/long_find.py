@@ -118,6 +118,10 @@ class Find(ScratchCluster):
         emptied = self.commit("TRUNCATE orders CASCADE;")
         self.assertEqual(self.found("orders"), [(emptied, "truncated", ["public.items", "public.orders"])])
 
+    def test_a_locked_parent_does_not_stand_for_one_truncated_partition(self):
+        emptied = self.commit("LOCK TABLE log; TRUNCATE log_1;")
+        self.assertEqual(self.found("log_1"), [(emptied, "truncated", ["public.log_1"])])
+
     def test_a_table_is_followed_through_a_detach_a_swap_and_a_rewrite(self):
         inserted = self.commit("INSERT INTO log SELECT generate_series(0, 199);")
         deleted = self.commit("DELETE FROM orders WHERE id > 100;")

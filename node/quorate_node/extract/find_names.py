@@ -22,6 +22,7 @@ if TYPE_CHECKING:
         file: int
         tablespace: int
         parents: list[int]
+        children: int
         # The table that the operator has named, if it is this one or an ancestor.
         named: str | None
 
@@ -37,6 +38,7 @@ tables AS (
     FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p') AND relpersistence <> 't' AND c.oid >= 16384)
 SELECT coalesce(json_agg(json_build_object(
     'oid', t.oid::bigint, 'name', t.name, 'file', t.relfilenode::bigint, 'tablespace', t.reltablespace::bigint, 'named', root.name,
+    'children', (SELECT count(*) FROM pg_inherits WHERE inhparent = t.oid),
     'parents', ARRAY(SELECT inhparent::bigint FROM pg_inherits WHERE inhrelid = t.oid)) ORDER BY t.name), '[]')
 FROM tables t LEFT JOIN family USING (oid) LEFT JOIN tables root ON root.oid = family.root
 WHERE family.oid IS NOT NULL OR t.oid IN (SELECT unnest({oids})) OR t.relfilenode IN (SELECT unnest({files}))
@@ -118,9 +120,11 @@ def outcomes(transaction: Transaction, database: int, before: dict[int, Table], 
         elif table["file"] in deleted and after[oid]["file"] not in locked and after[oid]["tablespace"] == table["tablespace"]:
             kinds[oid] = "truncated"
     pending = [oid for oid, kind in kinds.items() if kind == "truncated"]
+    untouched = {oid: table["children"] for oid, table in before.items()}
     while pending:
-        for parent in before[pending.pop()]["parents"]:
-            if parent in before and parent in locked and parent not in kinds and not before[parent]["file"]:
+        for parent in filter(before.__contains__, before[pending.pop()]["parents"]):
+            untouched[parent] -= 1
+            if not untouched[parent] and parent in locked and parent not in kinds and not before[parent]["file"]:
                 kinds[parent] = "truncated"
                 pending.append(parent)
     names: dict[MistakeKind, list[str]] = {}
