@@ -44,6 +44,12 @@ enum Source {
     /// A template that the node program has sent.
     Received(String, Vec<(String, Message)>),
     Sequence(Vec<Message>),
+    /// A message in whose translation each `from` becomes `to`.
+    Replaced {
+        message: Message,
+        from: &'static str,
+        to: String,
+    },
 }
 
 impl Message {
@@ -104,6 +110,13 @@ impl Message {
         Self::join(items, &Self::verbatim('\n'))
     }
 
+    /// Replaces a text that all languages share, such as the start of a command.
+    #[must_use]
+    pub fn replace(&self, from: &'static str, to: &str) -> Self {
+        let source = Source::Replaced { message: self.clone(), from, to: to.to_owned() };
+        Self(Arc::new(Content { english: self.english().replace(from, to), source }))
+    }
+
     /// Returns the English text.
     pub fn english(&self) -> &str {
         &self.0.english
@@ -125,6 +138,7 @@ impl Message {
                 template::format(language.lookup(english).unwrap_or(english), arguments, language)
             }
             (Source::Sequence(parts), _) => parts.iter().map(|part| part.translate(language)).collect(),
+            (Source::Replaced { message, from, to }, _) => message.translate(language).replace(from, to),
         }
     }
 
@@ -142,6 +156,7 @@ impl Message {
                 Self::from_received(english, arguments.collect())
             }
             Source::Sequence(parts) => Self::concat(parts.iter().map(|part| part.map_verbatim(change))),
+            Source::Replaced { message, from, to } => message.map_verbatim(change).replace(from, to),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Decides what a `site` command does, from the state of both sites.
 
 use super::{Hosts, Plan, blocking_findings};
-use crate::cluster::{Cluster, MIRROR_PREFIX, NodeName};
+use crate::cluster::{Cluster, MIRROR_PREFIX, NodeName, shell_path};
 use crate::component::checks::site::conflict;
 use crate::component::patroni::{CONFIGURATION, NEAR};
 use crate::component::{StopOf, holders};
@@ -9,6 +9,9 @@ use crate::health::{ClusterState, Database, Finding, SiteRole, SiteState, Sites,
 use crate::message::{Message, msg};
 
 const ID: &str = "change.site";
+
+/// How a command starts in a message.
+const COMMAND_START: &str = concat!('`', "quorate ");
 
 /// The checks of a site switchover that `--ignore` accepts.
 pub const SITE_CHECKS: [&str; 5] =
@@ -47,6 +50,14 @@ pub fn unready_site(cluster: &Cluster, plan: &Plan, health: &[Finding]) -> Vec<F
         refusals.push(Finding::down("site.pending", site, msg!("{site} has pending changes")).remedy(hint));
     }
     refusals
+}
+
+/// Adds the inventory of the other site of `cluster` to the commands in a finding about that site.
+pub fn about_other_site(cluster: &Cluster, finding: Finding) -> Finding {
+    let Some(site) = &cluster.site else { return finding };
+    let command = format!("{COMMAND_START}-i {} ", shell_path(&site.other));
+    let [text, remedy] = [&finding.text, &finding.remedy].map(|message| message.replace(COMMAND_START, &command));
+    Finding { text, remedy, ..finding }
 }
 
 /// Returns why the standby site `sites.own` could not receive all WAL quickly.

@@ -3,7 +3,11 @@
 //! Messages name a command between backticks, without the inventory. [`Invocation`] adds the inventory and the other options of the
 //! current run that the command needs. A message that only reports another run's command puts it in double quotes instead.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::OnceLock;
+
+use crate::cluster::{Cluster, shell_path};
 
 /// Commands that read no inventory.
 const WITHOUT_INVENTORY: [&str; 6] = ["bundle verify", "completions", "explain", "lab", "man", "schema"];
@@ -33,12 +37,23 @@ pub struct Invocation {
     command: String,
     /// Each option's name, and its shell-quoted value. A flag has an empty value.
     options: Vec<(String, String)>,
+    /// Set when a `site` command has read its inventory, if it acts on the other site.
+    other_site: OnceLock<OtherSite>,
+}
+
+/// The site that a `site` command acts on, if the command was given the inventory of the opposite site.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct OtherSite {
+    /// The shell-quoted path of its inventory.
+    inventory: String,
+    /// The nodes that are not in that inventory, but in the one of the current run.
+    own_nodes: BTreeSet<String>,
 }
 
 impl Invocation {
     /// Starts with the name of the current command, such as `node remove`.
     pub fn new(command: &str) -> Self {
-        Self { command: command.to_owned(), options: Vec::new() }
+        Self { command: command.to_owned(), ..Self::default() }
     }
 
     /// Adds an option of the current run. `value` is already quoted for the shell; it is empty for a flag.
@@ -46,6 +61,14 @@ impl Invocation {
     pub fn with(mut self, option: &str, value: &str) -> Self {
         self.options.push((option.to_owned(), value.to_owned()));
         self
+    }
+
+    /// Gives later commands the inventory of the other site of `own`, because the current run acts on that site.
+    pub fn act_on_other_site(&self, own: &Cluster) {
+        if let Some(site) = &own.site {
+            let own_nodes = own.nodes.iter().map(|node| node.name.to_string()).collect();
+            self.other_site.get_or_init(|| OtherSite { inventory: shell_path(&site.other), own_nodes });
+        }
     }
 
     /// Returns the name of the current command.
@@ -79,12 +102,22 @@ impl Invocation {
             return line.to_owned();
         }
         let mut completed = line[..last.end].to_owned();
-        for (option, value) in &self.options {
+        let other_inventory = self.other_inventory_for(arguments).map(|path| ("-i", path));
+        let options = self.options.iter().map(|(option, value)| (option.as_str(), value.as_str()));
+        let options = options.filter(|(option, _)| *option != "-i" || other_inventory.is_none());
+        for (option, value) in options.chain(other_inventory) {
             if self.is_needed(option, value, arguments) && !has_option(arguments, option, value) {
                 completed.extend([" ", option, if value.is_empty() { "" } else { " " }, value]);
             }
         }
         completed + &line[last.end..]
+    }
+
+    /// Returns the inventory of the other site, if a command with these arguments needs it. The `site` commands accept both inventories.
+    fn other_inventory_for(&self, arguments: &[&str]) -> Option<&str> {
+        let site = self.other_site.get()?;
+        let names_own_node = arguments.iter().any(|word| site.own_nodes.contains(*word));
+        (!names_own_node && !is_one_of(arguments, &["site"])).then_some(&site.inventory)
     }
 
     /// Returns whether a command with these arguments accepts and needs an option of the current run.

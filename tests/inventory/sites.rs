@@ -3,7 +3,11 @@
 use std::fs;
 
 use quorate::cluster::Cluster;
+use quorate::health::Finding;
 use quorate::inventory::{self, Purpose};
+use quorate::message::{Language, Message};
+use quorate::plan::site::about_other_site;
+use quorate::report::Invocation;
 
 const TOKYO: &str = "cluster: ha\nvip: 192.168.13.48\nsite: {name: tokyo, other: osaka.yml}\nnodes:
   - {name: db01, address: 192.168.13.45}
@@ -75,4 +79,32 @@ fn a_difference_in_the_shared_data_is_a_warning_and_the_order_of_a_list_is_none(
     );
     let reversed = osaka() + "postgresql: {roles: [{name: c, member_of: [b, a]}, b, a]}";
     assert_eq!(warnings("postgresql: {roles: [a, b, {name: c, member_of: [a, b]}]}", &reversed), "");
+}
+
+#[test]
+fn a_hint_names_the_inventory_of_the_site_that_it_is_about() {
+    let tokyo = load(Purpose::Operate, Some(&osaka())).expect("two sites");
+    let osaka = tokyo.seen_from_other_site().expect("the other site");
+    let [to_osaka, to_tokyo] = [&tokyo, &osaka].map(|from| from.site.as_ref().expect("a site").other.display());
+    // Without `-i`, the run has the default inventory.
+    for (invocation, own) in [
+        (Invocation::new("site promote").with("-i", "tokyo.yml"), " -i tokyo.yml"),
+        (Invocation::new("site promote"), ""),
+    ] {
+        assert_eq!(invocation.command_line("quorate resume"), format!("quorate resume{own}"));
+        invocation.act_on_other_site(&tokyo);
+        for command in ["quorate restore --latest --timeline 3", "quorate logs db11 patroni"] {
+            assert_eq!(invocation.command_line(command), format!("{command} -i {to_osaka}"));
+        }
+        for command in ["quorate site rejoin tokyo", "quorate logs db01 patroni"] {
+            assert_eq!(invocation.command_line(command), format!("{command}{own}"));
+        }
+
+        let paused = Finding::down("patroni.paused", "cluster", Message::default());
+        let remedy = about_other_site(&osaka, paused.remedy(Message::verbatim("Run `quorate resume`."))).remedy;
+        for language in [Language::English, Language::Japanese] {
+            let hint = invocation.complete(&remedy.translate(language));
+            assert_eq!(hint, format!("Run `quorate -i {to_tokyo} resume`."));
+        }
+    }
 }

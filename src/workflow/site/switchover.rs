@@ -159,8 +159,9 @@ impl Stage<SiteSwitchover> for Survey {
             let unready = |site: &Site<'_>| {
                 decide::unready_site(site.context.cluster, &site.observation.plan, &site.observation.health)
             };
-            let refusals =
-                [&source, &target].into_iter().flat_map(unready).chain(decide::unready_standby(target.sites()?));
+            let at_source =
+                unready(&source).into_iter().map(|finding| decide::about_other_site(target.context.cluster, finding));
+            let refusals = at_source.chain(unready(&target)).chain(decide::unready_standby(target.sites()?));
             let [active, standby] = [&source, &target].map(|site| &site.observation.cluster_state);
             let collation = standby.leader.as_ref().and_then(|node| collation_refusal_between(active, standby, node));
             task::permit(session, refusals.chain(collation).collect())?;
@@ -328,7 +329,12 @@ impl Stage<SiteSwitchover> for AwaitSites {
     async fn run(&self, switchover: &mut SiteSwitchover, session: &Session<'_>) -> Result<(), ApplyError> {
         let (source, target) = Box::pin(switchover.observe(session)).await?;
         health::all_members_recovered(&target.run(), 120).await?;
-        source.await_streaming().await?;
+        source.await_streaming().await.map_err(|mut error| {
+            if let ApplyError::HealthWait { missing, .. } = &mut error {
+                *missing = missing.drain(..).map(|found| decide::about_other_site(&switchover.target, found)).collect();
+            }
+            error
+        })?;
         if switchover.has_promoted || session.earlier.is_some() {
             source.drop_former_slots(source.fleet.with_role(NodeRole::Database)).await?;
         }

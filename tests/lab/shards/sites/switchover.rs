@@ -44,14 +44,22 @@ pub(crate) fn there_and_back(stage: &mut Stage) {
     assert_eq!(stage.everywhere("SELECT count(*) FROM pg_replication_slots WHERE database = 'lab'"), ["0"; 3]);
 }
 
-/// The command has also connected to the other site, whose inventory differs.
+/// The command has also connected to the other site, whose inventory differs. The hint must name the inventory of the paused site.
 pub(super) fn a_refusal_keeps_its_hint(stage: &mut Stage) {
     TOKYO.run(stage, &["pause"]).exits(0);
     for site in [TOKYO, OSAKA] {
         let refusal = text(&site.run(stage, &switch_to(OSAKA)).exits(5));
-        assert!(refusal.contains("quorate resume") && !refusal.contains("outdated"), "{refusal}");
+        assert!(refusal.contains(&format!("/{} resume`", TOKYO.file)) && !refusal.contains("outdated"), "{refusal}");
     }
     TOKYO.run(stage, &["resume"]).exits(0);
+
+    OSAKA.run(stage, &["pause"]).exits(0);
+    for site in [TOKYO, OSAKA] {
+        let refusal = text(&site.run(stage, &switch_to(OSAKA)).exits(5));
+        let mut hints = refusal.split('`').filter(|code| code.starts_with("quorate resume")).peekable();
+        assert!(hints.peek().is_some() && hints.all(|hint| hint.contains(OSAKA.file)), "{refusal}");
+    }
+    OSAKA.run(stage, &["resume"]).exits(0);
 }
 
 /// The standby site stops replaying after the checks have passed.
