@@ -30,7 +30,7 @@ pub(crate) async fn streaming(
     let mut stalls = Stalls::new(2 * state::loop_wait(run) + Duration::from_secs(10));
     let last = poll(limit, Pace::Adaptive, async |timer| {
         let state = query(run).await;
-        if run.fleet.with_role(NodeRole::Database).all(|host| streams(&state, &host.name)) {
+        if site_streams(&state, run.fleet.with_role(NodeRole::Database).map(|host| &host.name)) {
             return Ok(Attempt::Done(state.sites));
         }
         ensure_hosts_held(run.fleet, &until)?;
@@ -78,12 +78,17 @@ async fn query(run: &Run<'_>) -> ClusterState {
     verify::cluster_state(run.context.cluster, &probe::ask(run.context, run.fleet, Depth::Database).await)
 }
 
+/// Returns whether the standby leader and these members stream. Until one of them is elected, all of them can stream from the other site.
+fn site_streams<'a>(state: &ClusterState, mut members: impl Iterator<Item = &'a NodeName>) -> bool {
+    leader_streams(state) && members.all(|node| streams(state, node))
+}
+
+fn leader_streams(state: &ClusterState) -> bool {
+    state.sites.as_ref().is_some_and(|sites| sites.own.is_streaming)
+}
+
 fn streams(state: &ClusterState, node: &NodeName) -> bool {
-    if state.leader.as_ref() == Some(node) {
-        state.sites.as_ref().is_some_and(|sites| sites.own.is_streaming)
-    } else {
-        state.streaming.contains(node)
-    }
+    if state.leader.as_ref() == Some(node) { leader_streams(state) } else { state.streaming.contains(node) }
 }
 
 /// Finds the members that have replayed all their WAL and do not stream.
@@ -143,6 +148,18 @@ impl SiteProgress {
 mod tests {
     use super::*;
     use crate::health::{SiteState, Sites};
+
+    #[test]
+    fn a_site_does_not_stream_before_it_has_a_standby_leader() {
+        let members = ["db01", "db02"].map(|name| NodeName::new(name).unwrap());
+        let sites = |is_streaming| {
+            Some(Sites::new(SiteState { is_streaming, ..SiteState::default() }, SiteState::default(), 0))
+        };
+        let electing = ClusterState { streaming: members.clone().into(), sites: sites(false), ..Default::default() };
+        assert!(!site_streams(&electing, members.iter()));
+        let elected = ClusterState { leader: Some(members[1].clone()), sites: sites(true), ..electing };
+        assert!(site_streams(&elected, members.iter()));
+    }
 
     #[test]
     fn a_member_is_restarted_once_when_it_neither_streams_nor_replays() {
