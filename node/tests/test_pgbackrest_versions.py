@@ -32,6 +32,13 @@ class Versions(ScratchCluster):
             os.pwrite(table.fileno(), b"damage", 5000)
         self.start()
 
+    def test_the_warning_about_an_unknown_option_is_not_part_of_a_result(self):
+        labels, names = self.labels(), self.pgbackrest("repo-ls", "archive")
+        with open(self.site.configuration, "a") as file:
+            file.write("option-of-a-later-version=y\n")
+        with pgbackrest.accepting_corrupt_pages():
+            self.assertEqual((self.labels(), self.pgbackrest("repo-ls", "archive")), (labels, names))
+
     def test_backups_expire_if_none_is_intact(self):
         (intact,) = self.labels()
         self.corrupt_a_page()

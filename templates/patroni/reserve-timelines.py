@@ -45,7 +45,8 @@ def timeline_in_patroni(url: str) -> int:
 def timeline_in_archive(stanza: str) -> int:
     """Returns the highest timeline of the current database that has WAL in the backup repository."""
     command = ["pgbackrest", f"--stanza={stanza}", "--output=json", "--io-timeout=5", "info"]
-    (info,) = json.loads(subprocess.run(command, capture_output=True, check=True).stdout)
+    # Warnings about unknown options can precede the line with the result.
+    (info,) = json.loads(subprocess.run(command, capture_output=True, check=True).stdout.splitlines()[-1])
     archives = sorted(info["archive"], key=lambda archive: archive["database"]["id"])
     if not archives:
         raise ValueError(info["status"]["message"])

@@ -22,6 +22,9 @@ if TYPE_CHECKING:
 ARCHIVED_SEGMENT = re.compile(r"[0-9A-F]{24}-[0-9a-f]{40}(\.(gz|bz2|lz4|zst))?")
 # An SFTP server reports too many open files only as a general failure. Early versions of pgBackRest leave out that code.
 SFTP_OPEN_FAILED = re.compile(r"unable to open file '(.+?)' for read(?:: libssh2 error \[-31\]: sftp error \[4\]|$)", re.MULTILINE)
+# pgBackRest warns of an unknown option in its configuration or environment before it applies the log level. Version 2.55 prints that
+# on standard output, ahead of the result.
+OPTION_WARNINGS = re.compile(r"\A(?:P00 +WARN: .*\n)+")
 
 
 class PgbackrestError(OSError):
@@ -84,7 +87,7 @@ def command(site: Site, *arguments: str, log_level: str = "error") -> list[str]:
 
 
 def run(site: Site, *arguments: str, seconds: float | None = None) -> str:
-    """Returns the standard output of a command. Raises PgbackrestError, or TimeoutError after `seconds`."""
+    """Returns the result that a command prints. Raises PgbackrestError, or TimeoutError after `seconds`."""
     try:
         result = subprocess.run(
             command(site, *arguments), stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", errors="replace", timeout=seconds
@@ -93,7 +96,7 @@ def run(site: Site, *arguments: str, seconds: float | None = None) -> str:
         raise TimeoutError(f"pgbackrest did not finish within {seconds:.0f} s") from None
     if result.returncode != 0:
         raise PgbackrestError(result.returncode, result.stdout + result.stderr)
-    return result.stdout
+    return OPTION_WARNINGS.sub("", result.stdout)
 
 
 @contextlib.contextmanager
