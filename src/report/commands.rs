@@ -3,7 +3,7 @@
 //! Messages name a command between backticks, without the inventory. [`Invocation`] adds the inventory and the other options of the
 //! current run that the command needs. A message that only reports another run's command puts it in double quotes instead.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::OnceLock;
 
@@ -37,17 +37,19 @@ pub struct Invocation {
     command: String,
     /// Each option's name, and its shell-quoted value. A flag has an empty value.
     options: Vec<(String, String)>,
-    /// Set when a `site` command has read its inventory, if it acts on the other site.
-    other_site: OnceLock<OtherSite>,
+    /// Set when a `site` command has read its inventory.
+    sites: OnceLock<Sites>,
 }
 
-/// The site that a `site` command acts on, if the command was given the inventory of the opposite site.
+/// What a `site` command knows about the site whose inventory it was not given.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct OtherSite {
-    /// The shell-quoted path of its inventory.
-    inventory: String,
-    /// The nodes that are not in that inventory, but in the one of the current run.
-    own_nodes: BTreeSet<String>,
+struct Sites {
+    /// The shell-quoted path of that inventory.
+    other_inventory: String,
+    /// Whether the command acts on the other site.
+    acts_on_other: bool,
+    /// For each node of both sites, whether it is at the other site.
+    is_at_other: BTreeMap<String, bool>,
 }
 
 impl Invocation {
@@ -63,12 +65,16 @@ impl Invocation {
         self
     }
 
-    /// Gives later commands the inventory of the other site of `own`, because the current run acts on that site.
-    pub fn act_on_other_site(&self, own: &Cluster) {
-        if let Some(site) = &own.site {
-            let own_nodes = own.nodes.iter().map(|node| node.name.to_string()).collect();
-            self.other_site.get_or_init(|| OtherSite { inventory: shell_path(&site.other), own_nodes });
-        }
+    /// Records that the current run, which has the inventory `own`, acts on the site `subject`. A later command gets the inventory of the
+    /// node that it names, or else that of `subject`.
+    pub fn act_on_site(&self, own: &Cluster, subject: &Cluster) {
+        let Some(site) = &own.site else { return };
+        let nodes = own.nodes.iter().map(|node| (node, false)).chain(own.remote_nodes().map(|node| (node, true)));
+        self.sites.get_or_init(|| Sites {
+            other_inventory: shell_path(&site.other),
+            acts_on_other: subject.site_name() != own.site_name(),
+            is_at_other: nodes.map(|(node, is_at_other)| (node.name.to_string(), is_at_other)).collect(),
+        });
     }
 
     /// Returns the name of the current command.
@@ -113,11 +119,12 @@ impl Invocation {
         completed + &line[last.end..]
     }
 
-    /// Returns the inventory of the other site, if a command with these arguments needs it. The `site` commands accept both inventories.
+    /// Returns the inventory of the other site, if a command with these arguments needs it.
     fn other_inventory_for(&self, arguments: &[&str]) -> Option<&str> {
-        let site = self.other_site.get()?;
-        let names_own_node = arguments.iter().any(|word| site.own_nodes.contains(*word));
-        (!names_own_node && !is_one_of(arguments, &["site"])).then_some(&site.inventory)
+        // `site` accepts both inventories, and the output of `inventory` replaces the file of the current run.
+        let sites = self.sites.get().filter(|_| !is_one_of(arguments, &["site", "inventory"]))?;
+        let of_node = arguments.iter().skip(1).find_map(|word| sites.is_at_other.get(*word));
+        of_node.unwrap_or(&sites.acts_on_other).then_some(&sites.other_inventory)
     }
 
     /// Returns whether a command with these arguments accepts and needs an option of the current run.

@@ -11,11 +11,12 @@ use crate::apply::run::Run;
 use crate::apply::step::{label, stop_if_requested};
 use crate::apply::{ApplyError, Outcome, other_runs};
 use crate::cluster::Cluster;
-use crate::health::{ClusterState, UnfinishedWorkflow, WorkflowKind};
+use crate::health::{ClusterState, Finding, UnfinishedWorkflow, WorkflowKind};
 use crate::host::Fleet;
-use crate::observe::{Events, Observation, Operator, RunContext, admit_in, brief_state};
+use crate::observe::{Events, Observation, ObserveError, Operator, RunContext, admit_in, brief_state};
 use crate::plan::Action;
-use crate::plan::admission::{Condition, Conditions, Decision, decide};
+use crate::plan::admission::{Condition, Conditions, Decision, WORKFLOW, decide};
+use crate::plan::site::about_other_site;
 
 /// Runs one workflow once.
 pub struct Driver<'a, F> {
@@ -208,9 +209,13 @@ impl<'a, F> Driver<'a, F> {
         hosts: Hosts,
     ) -> Result<Option<UnfinishedWorkflow>, ApplyError> {
         let (cluster, command) = (workflow.site().unwrap_or(self.cluster), workflow.command());
-        let (found, state) =
-            tokio::join!(record::read(fleet, hosts == Hosts::All), Box::pin(brief_state(cluster, fleet)));
-        let found = found?;
+        let (copies, state) =
+            tokio::join!(record::copies(fleet, hosts == Hosts::All), Box::pin(brief_state(cluster, fleet)));
+        let copies = copies?;
+        let found = UnfinishedWorkflow::newest(copies.values());
+        let own_copies = copies.iter().filter(|(node, _)| cluster.node(node).is_some()).map(|(_, copy)| copy);
+        let is_at_other_site = UnfinishedWorkflow::newest(own_copies).map(|own| own.record).as_ref()
+            != found.as_ref().map(|found| &found.record);
         let sequence = found.as_ref().map_or(0, |found| found.record.sequence);
         self.state.sequence.set(sequence.max(self.state.sequence.get()));
         let state = ClusterState { workflow: found.filter(|found| found.applies_to(cluster)), ..state };
@@ -221,7 +226,18 @@ impl<'a, F> Driver<'a, F> {
         {
             return Err(holder);
         }
-        let warnings = admit_in(cluster, &state, command)?;
+        // The commands that continue or cancel a workflow need the inventory of its site.
+        let addressed = |findings: Vec<Finding>| {
+            let address = |finding: Finding| {
+                if is_at_other_site && finding.id == WORKFLOW { about_other_site(cluster, finding) } else { finding }
+            };
+            findings.into_iter().map(address).collect()
+        };
+        let warnings = match admit_in(cluster, &state, command) {
+            Ok(warnings) => addressed(warnings),
+            Err(ObserveError::Refused(refusals)) => return Err(ObserveError::Refused(addressed(refusals)).into()),
+            Err(error) => return Err(error.into()),
+        };
         if !self.state.has_warned.replace(true) {
             self.events.warn(warnings);
         }

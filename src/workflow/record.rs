@@ -1,8 +1,11 @@
 //! Reads and writes the record of a workflow on the connected hosts. `health::WorkflowRecord` is its format.
 
+use std::collections::BTreeMap;
+
 use super::{Recording, RunState, StageKind, Workflow};
 use crate::apply::ApplyError;
 use crate::apply::step::failure;
+use crate::cluster::NodeName;
 use crate::health::{StoredWorkflow, UnfinishedWorkflow, WorkflowRecord};
 use crate::host::{Command, Fleet, split_answers};
 use crate::message::{Message, msg};
@@ -14,6 +17,11 @@ fn command(title: Message) -> Command {
 
 /// Returns the newest record. A host that is lost is an error only if `needs_all` is set.
 pub(super) async fn read(fleet: &Fleet, needs_all: bool) -> Result<Option<UnfinishedWorkflow>, ApplyError> {
+    Ok(UnfinishedWorkflow::newest(copies(fleet, needs_all).await?.values()))
+}
+
+/// Like [`read`], but returns the copy of each host that has one.
+pub(super) async fn copies(fleet: &Fleet, needs_all: bool) -> Result<BTreeMap<NodeName, StoredWorkflow>, ApplyError> {
     let query = command(msg!("checking for an unfinished operation")).arg("read");
     let (outputs, lost) = split_answers(fleet.ask_all(|_| query.clone()).await);
     if needs_all && !lost.is_empty() {
@@ -23,8 +31,7 @@ pub(super) async fn read(fleet: &Fleet, needs_all: bool) -> Result<Option<Unfini
         let (age, text) = output.split_once('\n')?;
         Some(StoredWorkflow { age: age.parse().ok()?, text: text.to_owned() })
     };
-    let copies: Vec<StoredWorkflow> = outputs.values().filter_map(|output| parse(output.text())).collect();
-    Ok(UnfinishedWorkflow::newest(&copies))
+    Ok(outputs.into_iter().filter_map(|(node, output)| Some((node, parse(output.text())?))).collect())
 }
 
 /// Updates the record before a stage runs.

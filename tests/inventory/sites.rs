@@ -87,17 +87,21 @@ fn a_hint_names_the_inventory_of_the_site_that_it_is_about() {
     let osaka = tokyo.seen_from_other_site().expect("the other site");
     let [to_osaka, to_tokyo] = [&tokyo, &osaka].map(|from| from.site.as_ref().expect("a site").other.display());
     // Without `-i`, the run has the default inventory.
-    for (invocation, own) in [
+    let runs = [
         (Invocation::new("site promote").with("-i", "tokyo.yml"), " -i tokyo.yml"),
         (Invocation::new("site promote"), ""),
-    ] {
-        assert_eq!(invocation.command_line("quorate resume"), format!("quorate resume{own}"));
-        invocation.act_on_other_site(&tokyo);
-        for command in ["quorate restore --latest --timeline 3", "quorate logs db11 patroni"] {
-            assert_eq!(invocation.command_line(command), format!("{command} -i {to_osaka}"));
-        }
-        for command in ["quorate site rejoin tokyo", "quorate logs db01 patroni"] {
-            assert_eq!(invocation.command_line(command), format!("{command}{own}"));
+    ];
+    let other = format!(" -i {to_osaka}");
+    for ((invocation, own), subject) in runs.iter().flat_map(|run| [(run.clone(), &tokyo), (run.clone(), &osaka)]) {
+        invocation.act_on_site(&tokyo, subject);
+        for (command, inventory) in [
+            ("quorate restore --latest --timeline 3", if subject.site_name() == "osaka" { &other } else { own }),
+            ("quorate logs db11 patroni", &other),
+            ("quorate logs db01 patroni", own),
+            ("quorate site rejoin tokyo", own),
+            ("quorate inventory", own),
+        ] {
+            assert_eq!(invocation.command_line(command), format!("{command}{inventory}"));
         }
 
         let paused = Finding::down("patroni.paused", "cluster", Message::default());

@@ -97,7 +97,7 @@ pub(crate) fn run(context: &Context, verb: &Site) -> Result<ExitCode, Failure> {
 }
 
 /// Returns the inventory of the site with this name. The default is the site of `cluster`.
-fn named(context: &Context, cluster: &Cluster, name: Option<&str>) -> Result<Cluster, Failure> {
+fn named(cluster: &Cluster, name: Option<&str>) -> Result<Cluster, Failure> {
     if cluster.site.is_none() {
         let hint = msg!("Add the section `site` to the inventories of both sites, and apply them.");
         return Err(Failure::usage(msg!("the inventory has no second site"), hint));
@@ -105,7 +105,6 @@ fn named(context: &Context, cluster: &Cluster, name: Option<&str>) -> Result<Clu
     let Some(name) = name.filter(|name| !name.eq_ignore_ascii_case(cluster.site_name())) else {
         return Ok(cluster.clone());
     };
-    context.invocation.act_on_other_site(cluster);
     cluster.seen_from_other_site().filter(|other| name.eq_ignore_ascii_case(other.site_name())).ok_or_else(|| {
         let (site, other_site) = (cluster.site_name(), cluster.other_site_name());
         Failure::usage(msg!("there is no site `{name}`"), msg!("Specify {site} or {other_site}."))
@@ -174,10 +173,7 @@ fn standby_site(context: &Context, own: &Cluster) -> Result<Cluster, Failure> {
     let states = context.step(CHECKING_HOSTS, async { tokio::try_join!(site_state(own), site_state(&other)) })?;
     match (states.0.role, states.1.role) {
         (Some(SiteRole::Standby), Some(SiteRole::Active)) => Ok(own.clone()),
-        (Some(SiteRole::Active), Some(SiteRole::Standby)) => {
-            context.invocation.act_on_other_site(own);
-            Ok(other)
-        }
+        (Some(SiteRole::Active), Some(SiteRole::Standby)) => Ok(other),
         _ => Err(Failure::usage(
             msg!("the cluster does not have one active site and one standby site"),
             msg!("Run `quorate status` to see the next step."),
@@ -186,8 +182,10 @@ fn standby_site(context: &Context, own: &Cluster) -> Result<Cluster, Failure> {
 }
 
 fn switchover(context: &Context, options: &Switchover) -> Result<ExitCode, Failure> {
-    let site = named(context, &context.cluster()?, options.to.as_deref())?;
+    let own = context.cluster()?;
+    let site = named(&own, options.to.as_deref())?;
     let target = if options.to.is_some() { site } else { standby_site(context, &site)? };
+    context.invocation.act_on_site(&own, &target);
     let site = target.site_name().to_owned();
     let (words, ignored) = (format!("site switchover --to {site}"), options.ignore.iter().cloned().collect());
     let request = Request { context, hosts: target.with_both_sites(), words, yes: options.yes, ignored };
@@ -205,7 +203,9 @@ fn switchover(context: &Context, options: &Switchover) -> Result<ExitCode, Failu
 }
 
 fn promote(context: &Context, options: &Promote) -> Result<ExitCode, Failure> {
-    let cluster = named(context, &context.cluster()?, options.site.as_deref())?;
+    let own = context.cluster()?;
+    let cluster = named(&own, options.site.as_deref())?;
+    context.invocation.act_on_site(&own, &cluster);
     let (site, other_site) = (cluster.site_name().to_owned(), cluster.other_site_name());
     let words = format!("site promote {site}");
     let request =
@@ -228,7 +228,9 @@ fn promote(context: &Context, options: &Promote) -> Result<ExitCode, Failure> {
 }
 
 fn rejoin(context: &Context, options: &Rejoin) -> Result<ExitCode, Failure> {
-    let cluster = named(context, &context.cluster()?, options.site.as_deref())?;
+    let own = context.cluster()?;
+    let cluster = named(&own, options.site.as_deref())?;
+    context.invocation.act_on_site(&own, &cluster);
     let (site, active) = (cluster.site_name().to_owned(), other_of(&cluster)?.site_name().to_owned());
     let words = format!("site rejoin {site}{}", if options.discard { " --discard" } else { "" });
     let request = Request { context, hosts: cluster.clone(), words, yes: options.yes, ignored: BTreeSet::new() };

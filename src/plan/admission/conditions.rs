@@ -12,7 +12,8 @@ use crate::health::{
 };
 use crate::message::{Message, ToMessage, msg};
 
-const WORKFLOW: &str = "change.workflow";
+/// The id of the finding about an unfinished workflow.
+pub const WORKFLOW: &str = "change.workflow";
 
 /// The result of the table for one command.
 #[derive(Debug, Clone, Default, PartialEq)]

@@ -4,7 +4,7 @@
 
 mod conditions;
 
-pub use conditions::{Admission, Conditions, mixed_releases};
+pub use conditions::{Admission, Conditions, WORKFLOW, mixed_releases};
 
 use crate::cluster::words;
 

@@ -60,6 +60,14 @@ pub(super) fn a_refusal_keeps_its_hint(stage: &mut Stage) {
         assert!(hints.peek().is_some() && hints.all(|hint| hint.contains(OSAKA.file)), "{refusal}");
     }
     OSAKA.run(stage, &["resume"]).exits(0);
+
+    let record = r#"{"version": 1, "name": "reboot", "stage": "reboot", "resume": "reboot", "cancel": "reboot --cancel", "sequence": 99}"#;
+    stage.root(TOKYO.nodes[0], &format!("echo '{record}' >/var/lib/quorate/workflow"));
+    for site in [TOKYO, OSAKA] {
+        let refusal = text(&site.run(stage, &switch_to(OSAKA)).exits(5));
+        assert!(refusal.contains(&format!("/{} reboot --cancel`", TOKYO.file)), "{refusal}");
+    }
+    stage.root(TOKYO.nodes[0], "rm /var/lib/quorate/workflow");
 }
 
 /// The standby site stops replaying after the checks have passed.
