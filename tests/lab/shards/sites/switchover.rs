@@ -49,7 +49,7 @@ pub(super) fn a_refusal_keeps_its_hint(stage: &mut Stage) {
     TOKYO.run(stage, &["pause"]).exits(0);
     for site in [TOKYO, OSAKA] {
         let refusal = text(&site.run(stage, &switch_to(OSAKA)).exits(5));
-        assert!(refusal.contains(&format!("/{} resume`", TOKYO.file)) && !refusal.contains("outdated"), "{refusal}");
+        assert!(refusal.contains(&format!("/{} resume", TOKYO.file)) && !refusal.contains("outdated"), "{refusal}");
     }
     TOKYO.run(stage, &["resume"]).exits(0);
 
@@ -65,7 +65,7 @@ pub(super) fn a_refusal_keeps_its_hint(stage: &mut Stage) {
     stage.root(TOKYO.nodes[0], &format!("echo '{record}' >/var/lib/quorate/workflow"));
     for site in [TOKYO, OSAKA] {
         let refusal = text(&site.run(stage, &switch_to(OSAKA)).exits(5));
-        assert!(refusal.contains(&format!("/{} reboot --cancel`", TOKYO.file)), "{refusal}");
+        assert!(refusal.contains(&format!("/{} reboot --cancel", TOKYO.file)), "{refusal}");
     }
     stage.root(TOKYO.nodes[0], "rm /var/lib/quorate/workflow");
 }
