@@ -84,14 +84,20 @@ impl PlanInputs<'_> {
     }
 
     /// Returns the internal passwords that change, if no node has a `patroni.yml` to compare them with. The leader's verifiers decide
-    /// then, or else the last generation.
+    /// then, or else the last generation. `destroy --keep-data` leaves neither of them, and no file of Patroni, so no change is known.
     pub(super) fn passwords_without_files(self) -> impl Iterator<Item = Sensitive> {
         let has_file = |(name, host): (&NodeName, &HostView)| {
             let mut files = self.desired.nodes.get(name).into_iter().flat_map(|node| &node.files);
             files.any(|file| file.path == patroni::CONFIGURATION && host.intact_sum(&file.path).is_some())
         };
         let has_data = self.hosts.values().any(|host| host.has_data(ComponentName::Postgresql) == Some(true));
-        let is_blind = has_data && !self.hosts.iter().any(has_file);
+        let has_patroni = |(name, host): (&NodeName, &HostView)| {
+            let files = self.desired.nodes.get(name).into_iter().flat_map(|node| &node.files);
+            let mut files = files.filter(|file| file.component == ComponentName::Patroni);
+            files.any(|file| host.state.as_ref().is_some_and(|state| state.sums.contains_key(&file.path)))
+        };
+        let is_installed = applied(self.hosts).is_some() || self.hosts.iter().any(has_patroni);
+        let is_blind = has_data && is_installed && !self.hosts.iter().any(has_file);
         let changes = move |role: &&str| match self.leader_database() {
             Some(leader) => leader.wrong_passwords.contains(*role),
             None => !self.role_was_applied(&Object::Role(role).key()),

@@ -4,11 +4,12 @@
 
 use quorate::cluster::{Cluster, Secret, SecretName};
 use quorate::component::Sensitive;
-use quorate::health::Level;
+use quorate::health::{ClusterState, Level};
 use quorate::observe::Observation;
 use quorate::plan::{Impact, Verb, sensitive};
 
-use crate::common::{self, look::name};
+use crate::common;
+use crate::common::look::{Look, name};
 use crate::fake::bench::{Bench, set};
 use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Machine, Shared};
@@ -176,6 +177,20 @@ fn damage_does_not_hide_another_secrets_file() {
     let files = bench.desired().nodes.remove(&name("db02")).unwrap().files;
     on(&world, ALL, |machine| files.iter().for_each(|file| damage(machine, &file.path, |_| None)));
     assert!(bench.plan(&world).unwrap().refused.iter().any(|refusal| refusal.rule == "etcd.authority"));
+}
+
+#[test]
+fn data_that_destroy_has_kept_is_no_sign_of_another_secrets_file() {
+    for (kept, is_refused) in [("", false), ("/etc/systemd/system/patroni.service", true)] {
+        let mut look = Look::settled();
+        look.cluster_state = ClusterState::default();
+        look.live.clear();
+        for node in look.nodes.values_mut() {
+            node.applied = None;
+            node.sums.retain(|path, _| path == kept);
+        }
+        assert_eq!(Sensitive::is_every_password(&sensitive(&look.plan(), &look.hosts())), is_refused, "{kept}");
+    }
 }
 
 #[test]
