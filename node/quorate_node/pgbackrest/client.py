@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 ARCHIVED_SEGMENT = re.compile(r"[0-9A-F]{24}-[0-9a-f]{40}(\.(gz|bz2|lz4|zst))?")
 # An SFTP server reports too many open files only as a general failure. Early versions of pgBackRest leave out that code.
 SFTP_OPEN_FAILED = re.compile(r"unable to open file '(.+?)' for read(?:: libssh2 error \[-31\]: sftp error \[4\]|$)", re.MULTILINE)
-# pgBackRest warns of an unknown option in its configuration or environment before it applies the log level. Version 2.55 prints that
-# on standard output, ahead of the result.
+# pgBackRest warns of an unknown option in its configuration or environment before it applies the log level. Since version 2.53, it prints
+# that on standard output, ahead of the result.
 OPTION_WARNINGS = re.compile(r"\A(?:P00 +WARN: .*\n)+")
 
 
