@@ -41,10 +41,10 @@ pub struct Invocation {
     sites: OnceLock<Sites>,
 }
 
-/// What a `site` command knows about the site whose inventory it was not given.
+/// The data that selects one of the two inventories for a command in a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Sites {
-    /// The shell-quoted path of that inventory.
+    /// The shell-quoted path of the other site's inventory.
     other_inventory: String,
     /// Whether the command acts on the other site.
     acts_on_other: bool,
