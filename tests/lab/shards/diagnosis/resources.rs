@@ -85,7 +85,8 @@ fn wal_disk(stage: &mut Stage) {
     assert!(plan.lines().any(|line| line.contains("max_slot_wal_keep_size") && line.contains("128MB")), "{plan}");
 
     root("fallocate -l $(df -B1 --output=avail /srv/wal | tail -n 1) /srv/wal/filler");
-    let size = root("du -sm --exclude='*.history' --exclude=archive_status pg_wal/ | cut -f 1");
+    // Only segments count. A former leader also has the history file of a base backup.
+    let size = root("du -sm --exclude='*.*' --exclude=archive_status pg_wal/ | cut -f 1");
     all_report(stage, ID, "degraded", &[node, &format!("/srv/wal/pg_wal has {size} MiB of WAL")]);
     root("rm /srv/wal/filler; touch /srv/wal/small{1..200} || true");
     reports(stage, "status", ID, "degraded", &["0 of 200 inodes"]);
