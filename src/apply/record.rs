@@ -220,7 +220,7 @@ fn remember(observation: &Observation, host: &Host) -> Command {
     // `question` is the name of the list in earlier releases.
     const REMEMBER: &str = r#"
 cd /var/lib/quorate && printf '%s %s\n' "$1" "$2" >probing.new && flush probing.new && mv -f probing.new probing && shift 2 &&
-    printf "'%s'\n" "$@" >installed.new && flush installed.new && mv -f installed.new installed && rm -f question"#;
+    printf "'%s'\n" "$@" >installed.new && flush installed.new && mv -f installed.new installed && rm -f question former-programs"#;
     let view = observation.hosts.get(&host.name).cloned().unwrap_or_default();
     let query = observation.desired.nodes.get(&host.name).map(|node| plan::state_args(node, &view.folders));
     // The query alternates between the kind of an item and its name.

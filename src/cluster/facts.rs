@@ -110,6 +110,8 @@ pub struct InstalledServers {
     pub majors: BTreeSet<u16>,
     /// The major version of the last configuration generation.
     pub of_cluster: Option<u16>,
+    /// The major version of the data that `destroy --keep-data` has kept, until the cluster is installed again.
+    pub of_kept_data: Option<u16>,
 }
 
 /// One host's facts.

@@ -211,7 +211,7 @@ impl<'a> Inputs<'a> {
         Ok(asked.unwrap_or(default))
     }
 
-    /// Returns PostgreSQL's major version, which all nodes share. By default, an installed cluster keeps its version, and a new one gets
+    /// Returns PostgreSQL's major version, which all nodes share. By default, a cluster with data keeps its version, and a new one gets
     /// that of the first database node's system.
     fn postgresql_version(self, node: &Node, facts: &Facts, platform: &dyn Platform) -> Result<u16, RenderError> {
         let source = self.cluster.postgresql.packages;
@@ -221,10 +221,11 @@ impl<'a> Inputs<'a> {
             Some(first) => first.postgresql_versions(source).first(),
             None => offered.first(),
         };
-        let hosts = self.cluster.database_nodes().filter_map(|node| self.facts.get(&node.name));
+        let hosts = || self.cluster.database_nodes().filter_map(|node| self.facts.get(&node.name));
         // A host that was skipped in a major upgrade still has the old version.
-        let installed = hosts.filter_map(|facts| facts.postgresql.of_cluster).max();
-        let version = self.cluster.postgresql.version.or(installed).or(default.copied()).unwrap_or_default();
+        let installed = hosts().filter_map(|facts| facts.postgresql.of_cluster).max();
+        let kept = hosts().filter_map(|facts| facts.postgresql.of_kept_data).max();
+        let version = self.cluster.postgresql.version.or(installed).or(kept).or(default.copied()).unwrap_or_default();
         if offered.contains(&version)
             || facts.postgresql.majors.contains(&version)
             || !node.runs(ComponentName::Postgresql)

@@ -146,6 +146,7 @@ pub(crate) fn a_cluster_is_gone_and_comes_again() {
     assert!(again.out.contains("nothing to do"), "{}", again.out);
     lab.verb(&["apply"]).exits(0);
     assert_eq!(sql(&lab, "SELECT answer FROM kept").exits(0).out.trim(), "42");
+    lab.root("db01", "test ! -e /var/lib/quorate/former-programs").exits(0);
 
     // What is mounted in a data folder is not ours.
     lab.root("db01", "mkdir /var/lib/etcd/data/other && mount -t tmpfs none /var/lib/etcd/data/other").exits(0);

@@ -11,6 +11,7 @@ mod firewall;
 mod host_answers;
 mod host_checks;
 mod ipv6;
+mod kept_data;
 mod locales;
 mod major_upgrade;
 mod memberships;

@@ -2,6 +2,8 @@
 # be run again. The lock goes with the folder of it: nothing more of this run happens here.
 memory=/var/lib/quorate
 if [ -d "$memory" ]; then
+    # Kept data needs its major version. Under its old name, the record would say that the cluster is installed.
+    [ $# = 0 ] || [ ! -e "$memory/probing" ] || mv -fT "$memory/probing" "$memory/former-programs" || exit 1
     for path in "$memory"/* "$memory"/.[!.]*; do
         [ -e "$path" ] || [ -L "$path" ] || continue
         stays=no

@@ -90,6 +90,22 @@ impl Preflight<'_> {
         })
     }
 
+    /// Refuses to create an empty cluster of another major version beside the data that `destroy --keep-data` has kept.
+    pub(in crate::plan) fn kept_version(&self) -> Option<Finding> {
+        let hosts = || self.cluster.database_nodes().filter_map(|node| self.hosts.get(&node.name));
+        let kept = hosts().filter_map(|host| host.survey.as_ref()?.postgresql.of_kept_data).max()?;
+        let wanted = hosts().find(|host| host.state.is_some())?.postgresql;
+        if kept == wanted || hosts().any(|host| host.has_data(ComponentName::Postgresql) == Some(true)) {
+            return None;
+        }
+        let text = msg!(
+            "the inventory requires PostgreSQL {wanted}, but `destroy --keep-data` has kept data of PostgreSQL {kept}"
+        );
+        Some(Finding::down("change.identity", "cluster", text).remedy(msg!(
+            "Set `postgresql.version: {kept}`. Then `quorate apply` reinstalls the cluster with that data, and `quorate destroy` deletes it."
+        )))
+    }
+
     /// Looks a command up in the admission table. A plan that changes no service is always admitted.
     pub fn admission(&self, command: Command) -> Admission {
         let Some((plan, state)) = self.plan.zip(self.cluster_state).filter(|(plan, _)| changes_services(plan)) else {

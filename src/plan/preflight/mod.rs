@@ -133,6 +133,7 @@ impl Preflight<'_> {
             findings.extend(self.changes(node));
             findings.extend(self.identity(node));
         }
+        findings.extend(self.kept_version());
         findings.extend(self.clocks());
         findings.extend(self.mixed());
         findings.extend(self.site());

@@ -105,6 +105,7 @@ impl Survey {
             postgresql: InstalledServers {
                 majors: text("servers").split_whitespace().filter_map(major_in_path).collect(),
                 of_cluster: major_in_path(text("programs")),
+                of_kept_data: major_in_path(text("former-programs")),
             },
             pythons: text("pythons").split_whitespace().map(str::to_owned).collect(),
             fapolicyd: (text("fapolicyd") == "active" && !is_permissive(text("fapolicyd_conf")))

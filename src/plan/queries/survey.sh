@@ -211,6 +211,9 @@ done
 say servers "$servers"
 { read -r python programs </var/lib/quorate/probing; } 2>/dev/null
 say programs "$programs"
+programs=
+{ read -r _ programs </var/lib/quorate/former-programs; } 2>/dev/null
+say former-programs "$programs"
 # The system that Patroni was built for. `former-build` keeps it from a new build until the end of that run.
 built=
 { read -r built </var/lib/quorate/former-build || read -r built <"${python%/bin/*}/.quorate-build"; } 2>/dev/null

@@ -347,8 +347,8 @@ impl One<'_> {
     }
 }
 
-/// What a host remembers where its data is kept: whose it is, what was made for it, and who did what.
-pub const KEPT: [&str; 4] = ["cluster", "format", "journal", "made"];
+/// The state files that stay with the data: its cluster, its major version, what quorate created for it, and the run history.
+pub const KEPT: [&str; 5] = ["cluster", "format", "former-programs", "journal", "made"];
 
 impl FoundUnit {
     /// Whether it runs, or tries to.
