@@ -6,6 +6,7 @@ The lab has the cases with tablespaces and a WAL directory, whose paths would co
 
 import concurrent.futures.thread  # noqa: F401 (postgres may be unable to read the library of the Python that runs the tests)
 import os
+import pickle
 import re
 import shutil
 import subprocess
@@ -172,7 +173,9 @@ class Rewind(ScratchCluster):
 
     def test_a_source_that_is_promoted_after_the_first_query(self):
         self.restore(now())
-        before = as_postgres(lambda: replica_choice.query_source(self.replica, self.connection))
+        # as_postgres returns only what fits JSON.
+        packed = as_postgres(lambda: pickle.dumps(replica_choice.query_source(self.replica, self.connection)).hex())
+        before = pickle.loads(bytes.fromhex(packed))
         self.fail_over()
         answers, query = [before], replica_choice.query_source
         with mock.patch.object(replica_choice, "query_source", lambda *arguments: answers.pop() if answers else query(*arguments)):
