@@ -307,6 +307,31 @@ fn a_skipped_leader_that_still_runs_is_not_failed_over(sweep: Sweep) {
 }
 sweep!(a_skipped_leader_that_still_runs_is_not_failed_over);
 
+/// After an undo has replaced the leader's Patroni, the pin is gone, and an external DCS lets the keys of the standbys expire.
+#[test]
+fn a_skipped_leader_that_still_runs_keeps_its_synchronous_standby() {
+    let bench = &bench();
+    let adopted = Case::before(bench, Origin::ExternalDcs, Goal::Undo);
+    let case = adopted.killed_before_each_stage(Goal::Undo).find(|case| case.name.ends_with("resume")).unwrap();
+    case.world.with(|world| world.set_reachable(&leader(), false));
+    let (_, error) = case.run(Goal::Adopt, &[leader()]).unwrap_err();
+    assert_safe(&case.world, &case.name);
+    assert!(error.contains("db02 still streams from"), "{error}");
+}
+
+#[test]
+fn the_replicas_get_time_to_notice_that_the_leader_is_off() {
+    let bench = &bench();
+    let before = Case::before(bench, Origin::OwnEtcd, Goal::Adopt);
+    for stage in ["etcd", "resume"] {
+        let case = before.killed_before_each_stage(Goal::Adopt).find(|case| case.name.ends_with(stage)).unwrap();
+        case.set_power(&[leader()], false, 5.0);
+        case.world.with(|world| world.adoption().keep_dead_stream(leader()));
+        assert_eq!(case.run(Goal::Adopt, &[leader()]), Ok(()), "{}", case.name);
+        case.assert_healthy(Goal::Adopt);
+    }
+}
+
 #[test]
 fn finish_needs_consent_while_a_client_connects_directly() {
     let mut bench = bench();

@@ -21,7 +21,7 @@ use crate::workflow::{Session, Stage, StageKind, left_out};
 pub(super) const STATE: &str = "adopt.state";
 
 /// How long a daemon may take to show a change. It exceeds the default `ttl` and `wal_receiver_timeout`.
-const WAIT_LIMIT: Duration = Duration::from_secs(120);
+pub(super) const WAIT_LIMIT: Duration = Duration::from_secs(120);
 
 impl Task for AdoptionStep {
     fn request(&self) -> TaskRequest {

@@ -10,6 +10,7 @@ mod pause;
 mod prepare;
 mod proxies;
 mod review;
+mod skipped;
 
 use std::collections::BTreeSet;
 use std::rc::Rc;

@@ -1,18 +1,17 @@
 //! Turns automatic failover off and on. No Patroni promotes, demotes or stops a PostgreSQL in between, and no timer ends that time.
 
-use std::net::IpAddr;
-
 use super::Adoption;
 use super::hosts::{Statuses, is_on, wait};
+use super::skipped::{await_end_of_streams, stream_from_outside};
 use crate::apply::ApplyError;
 use crate::host::Host;
 use crate::message::msg;
-use crate::protocol::{AdoptedService, AdoptionStatus, AdoptionStep, Sessions, Side, StoreChange};
+use crate::protocol::{AdoptedService, AdoptionStatus, AdoptionStep, Side, StoreChange};
 use crate::workflow::{Session, Stage, task};
 
 pub(super) const CORE: [AdoptedService; 2] = [AdoptedService::Etcd, AdoptedService::Patroni];
 
-fn has_running_server(status: &AdoptionStatus) -> bool {
+pub(super) fn has_running_server(status: &AdoptionStatus) -> bool {
     status.server.is_some_and(|server| server.is_running)
 }
 
@@ -36,22 +35,9 @@ async fn wait_for_mode(
     .await
 }
 
-/// Returns whether a reachable replica streams from a host that is not reachable, which is therefore not off.
-async fn streams_from_outside(hosts: &Statuses, session: &Session<'_>) -> Result<bool, ApplyError> {
-    let is_reachable = |source: IpAddr| {
-        session.cluster.nodes.iter().any(|node| node.address == source && session.fleet.host(&node.name).is_some())
-    };
-    for host in hosts.select(session, has_running_server) {
-        let sessions: Sessions = task::send(host, &msg!("checking the sessions"), &AdoptionStep::Sessions).await?;
-        if sessions.source.is_some_and(|source| !source.parse().is_ok_and(is_reachable)) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
 /// Ends maintenance mode once a running primary has the leader lock, or no primary runs. Patroni would otherwise promote a second one.
 async fn resume(adoption: &mut Adoption, session: &Session<'_>, side: Side) -> Result<(), ApplyError> {
+    await_end_of_streams(&mut adoption.hosts, session).await?;
     wait(session, msg!("the primary to hold the leader lock"), async || {
         let hosts = Statuses::read(session).await?;
         let leader = hosts.store(session, side, StoreChange::Read).await?.leader;
@@ -59,7 +45,7 @@ async fn resume(adoption: &mut Adoption, session: &Session<'_>, side: Side) -> R
             Some(primary) => leader.as_deref() == Some(primary.name.as_str()),
             None => {
                 leader.is_none()
-                    && (session.fleet.left_out().is_empty() || !streams_from_outside(&hosts, session).await?)
+                    && (session.fleet.left_out().is_empty() || stream_from_outside(&hosts, session).await?.is_none())
             }
         })
     })
@@ -114,6 +100,8 @@ impl Stage<Adoption> for Pause {
                 !hosts.has(to, AdoptedService::Patroni) || hosts.store(session, to, StoreChange::Read).await?.is_paused;
             return Ok(());
         }
+        // A skipped primary cannot be pinned. Its Patroni would drop the synchronous standby when the others leave its DCS.
+        await_end_of_streams(&mut adoption.hosts, session).await?;
         adoption.is_paused = true;
         let is_untouched = adoption.hosts.are_on(to.other(), &CORE);
         for side in [Side::Old, Side::New] {

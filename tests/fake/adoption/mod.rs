@@ -22,6 +22,7 @@ use super::{Shared, World, task_of};
 
 /// How long the node program waits for another host to release the VIP.
 const RELEASE_SECONDS: f64 = 59.0;
+const RECEIVER_TIMEOUT: f64 = 60.0;
 
 /// What runs on the hosts before the adoption. db01 has the primary, and db02 the VIP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,6 +83,8 @@ pub(crate) struct Adoption {
     advertised: BTreeMap<Side, f64>,
     /// Whether a skipped host has booted with the other side's keepalived, and both sides still run. No command can prevent that.
     has_stray_keepalived: bool,
+    /// A host that is off, and the time at which `wal_receiver_timeout` ends the streams from it.
+    dead_stream: Option<(NodeName, f64)>,
     clock: f64,
     violations: Vec<String>,
     /// The addresses of the primary's clients.
@@ -151,6 +154,7 @@ impl Adoption {
             stores: [Side::Old, Side::New].map(|side| (side, Dcs::default())).into(),
             advertised: BTreeMap::new(),
             has_stray_keepalived: false,
+            dead_stream: None,
             clock,
             violations: Vec::new(),
             clients: Vec::new(),
@@ -227,6 +231,11 @@ impl Adoption {
         node.files = plan.services.iter().flat_map(|part| part.files.clone()).collect();
         node.kept = vec![Side::Old];
         self.violations.extend((!fits).then(|| format!("the plan for {name} does not describe its old services")));
+    }
+
+    /// Makes the replicas report a stream from this host until `wal_receiver_timeout` has passed without a reload.
+    pub(crate) fn keep_dead_stream(&mut self, source: NodeName) {
+        self.dead_stream = Some((source, self.clock + RECEIVER_TIMEOUT));
     }
 
     fn stop(&mut self, name: &NodeName, service: AdoptedService) -> Option<()> {
@@ -406,6 +415,11 @@ impl World {
             AdoptionStep::Store { side, change } => return Some(json!(adoption.change_keys(*side, change)?)),
             AdoptionStep::Sessions => {
                 node.server.as_ref().filter(|server| server.is_running)?;
+                // The step reloads the server.
+                let now = adoption.clock;
+                let dead = adoption.dead_stream.take().filter(|(_, end)| now < *end).map(|(host, _)| host);
+                let source = source.or_else(|| dead.as_ref().map(|host| self.addresses[host].clone()));
+                adoption.dead_stream = dead.map(|host| (host, now + RECEIVER_TIMEOUT));
                 return Some(json!(Sessions { source, clients: adoption.clients.clone() }));
             }
             AdoptionStep::StartPrimary => node.server.as_mut()?.is_running = true,
