@@ -32,6 +32,8 @@ struct User<'a> {
     killed_at: Cell<Option<usize>>,
     /// The stage of each boundary that was reached.
     boundaries: RefCell<Vec<&'static str>>,
+    /// How many reports, such as warnings, were shown.
+    reports: Cell<usize>,
 }
 
 impl<'a> User<'a> {
@@ -42,6 +44,7 @@ impl<'a> User<'a> {
             connects_to_both_sites: Cell::default(),
             killed_at: Cell::default(),
             boundaries: RefCell::default(),
+            reports: Cell::default(),
         }
     }
 
@@ -84,7 +87,9 @@ impl<W: Workflow> Frontend<W> for User<'_> {
         if self.declines { Err(ApplyError::Declined) } else { Ok(()) }
     }
 
-    async fn show(&self, _: W::Report) {}
+    async fn show(&self, _: W::Report) {
+        self.reports.update(|count| count + 1);
+    }
 
     fn at_boundary(&self, stage: &'static str) {
         if self.killed_at.get() == Some(self.boundaries.borrow().len()) {

@@ -17,7 +17,7 @@ use super::{User, restore, unfinished};
 use crate::common;
 use crate::fake::bench::Bench;
 use crate::fake::sweep::{Sweep, sweep};
-use crate::fake::{SOURCE_CHECKPOINT, Shared, World};
+use crate::fake::{Fault, SOURCE_CHECKPOINT, Shared, World};
 
 fn standby(cluster: &Cluster) -> Shared {
     let world = Shared::that_can_follow(cluster);
@@ -107,6 +107,8 @@ fn each_refusal_during_a_site_switchover_names_the_command_that_restores_writes(
     assert_ended(hosts, &[true, false], "promoted");
 }
 
+const CLOSE_PORTS: &str = "closing the client ports";
+
 fn an_interrupted_promotion_can_be_repeated(sweep: Sweep) {
     let Sites { osaka, bench, hosts, .. } = &Sites::new();
     let promotion = Scenario { bench, hosts, command: &|| PromoteSite::new(osaka.clone(), false) };
@@ -114,14 +116,32 @@ fn an_interrupted_promotion_can_be_repeated(sweep: Sweep) {
         if primaries(world) == [false; 2] {
             assert_eq!(next_command(world).as_deref(), Some("site promote osaka"), "{case}");
         }
+        // A proxy that cannot close its ports only causes a warning.
+        let closed = if case.contains("Code(1)") && case.contains(CLOSE_PORTS) { 2 } else { 3 };
         for world in [&as_earlier_release(world, None), world] {
             assert_eq!(promotion.run(world), Ok(()), "{case}");
             assert_ended(world, &[false, true], case);
-            assert_eq!(world.with(|world| [world.site.fenced.len(), world.site.closed.len()]), [3, 3], "{case}");
+            assert_eq!(world.with(|world| [world.site.fenced.len(), world.site.closed.len()]), [3, closed], "{case}");
         }
     });
 }
 sweep!(an_interrupted_promotion_can_be_repeated);
+
+#[test]
+fn a_faulty_proxy_of_the_other_site_causes_a_warning_and_does_not_stop_a_promotion() {
+    let Sites { osaka, bench, hosts, .. } = &Sites::new();
+    let promote = |world: &Shared| {
+        let user = User::new(world);
+        user.run(bench, &mut PromoteSite::new(osaka.clone(), false)).unwrap();
+        user.reports.get()
+    };
+    let whole = hosts.copy();
+    let usual_reports = promote(&whole);
+    let request = whole.with(|world| world.seen.iter().position(|(_, one)| one.step.english().contains(CLOSE_PORTS)));
+    hosts.with(|world| world.fault = Some((request.unwrap(), Fault::Code(1))));
+    assert_eq!(promote(hosts), usual_reports + 1);
+    assert_ended(hosts, &[false, true], "a faulty proxy");
+}
 
 #[test]
 fn a_promotion_keeps_the_record_of_a_reboot() {
