@@ -101,12 +101,8 @@ fn finish(mut stage: Stage, warnings: &[&str]) -> Stage {
     stage.writer().since(begin).assert_uninterrupted();
     stage.run(&["plan", "--exit-code"]).exits(0);
     stage.run(&["backup", "now"]).exits(0);
-    assert_eq!(
-        stage.run(&["verify", "--json"]).finding_ids(&["degraded", "down"]),
-        warnings,
-        "{}",
-        stage.run(&["verify"]).out
-    );
+    let verified = stage.run(&["verify", "--json"]);
+    assert_eq!(verified.finding_ids(&["degraded", "down"]), warnings, "{}", verified.out);
 
     let leader = NODES.into_iter().find(|node| stage.sql(node, "SELECT pg_is_in_recovery()").as_deref() == Some("f"));
     let leader = leader.expect("a leader");
