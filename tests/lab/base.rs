@@ -16,6 +16,7 @@ use crate::install;
 use crate::name::Name;
 use crate::shards::adoption::StartingPoint;
 use crate::shards::{newest, next_release, sites, upgrade};
+use crate::times;
 
 /// The file in a base's directory that has its [`Base::key`]. It is written last.
 const COMPLETED_BY: &str = "completed-by";
@@ -136,7 +137,7 @@ impl Base {
     /// Returns a copy that is shut down.
     #[track_caller]
     pub(crate) fn stopped_copy(self, name: impl Into<Name>) -> Lab {
-        self.ensure();
+        times::record("installation of a base", || self.ensure());
         let lab = {
             // The lab program refuses concurrent commands on one lab.
             let _lock = lock(self.name());
@@ -149,7 +150,8 @@ impl Base {
     /// Boots a copy. If it has a cluster, waits until that is healthy, and starts the safety checks.
     #[track_caller]
     pub(crate) fn copy(self, name: impl Into<Name>) -> Lab {
-        self.boot(self.stopped_copy(name))
+        let lab = self.stopped_copy(name);
+        times::record("boot of a copy", || self.boot(lab))
     }
 
     /// Like [`Self::copy`], for a copy that is shut down.

@@ -13,6 +13,7 @@ use rustix::fs::{FlockOperation, flock};
 
 use crate::name::Name;
 use crate::safety::Safety;
+use crate::times;
 
 /// The deadline of every wait. It only ends a hang, so it is far longer than any wait on a busy machine.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(300);
@@ -105,7 +106,8 @@ impl Run {
 
     fn with(command: &mut Command, input: Stdio) -> Self {
         let began = Instant::now();
-        let Output { status, stdout, stderr } = command.stdin(input).output().expect("the program starts");
+        let output = times::record(&times::activity_of(command), || command.stdin(input).output());
+        let Output { status, stdout, stderr } = output.expect("the program starts");
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("output is UTF-8");
         let run =
             Self { code: status.code().unwrap_or(-1), out: text(stdout), err: text(stderr), took: began.elapsed() };
@@ -399,7 +401,7 @@ pub(crate) fn until<T>(what: &str, check: impl FnMut() -> Option<T>) -> T {
 #[track_caller]
 pub(crate) fn until_within<T>(deadline: Duration, what: &str, check: impl FnMut() -> Option<T>) -> T {
     LAST_OUTPUT.take();
-    let Some(found) = poll(deadline, check) else {
+    let Some(found) = times::record(&format!("wait: {what}"), || poll(deadline, check)) else {
         panic!("timed out after {deadline:?} waiting for: {what}\nthe last command: {}", LAST_OUTPUT.take())
     };
     found

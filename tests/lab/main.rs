@@ -40,6 +40,7 @@ mod shards;
 mod smoke;
 mod soak;
 mod status;
+mod times;
 mod topology;
 mod ubuntu;
 mod variants;
