@@ -1257,6 +1257,7 @@ class _ProbeRequestOptional(TypedDict, total=False):
 
 class ProbeRequest(_ProbeRequestOptional):
     seconds: int
+    program_seconds: int
     etcd: Optional[EtcdQuery]
     patroni_url: Optional[str]
     haproxy: Optional[HaproxyQuery]

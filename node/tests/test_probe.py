@@ -129,6 +129,7 @@ class ProbeTest(TestCase):
         http = self.server(http_response('{"role": "primary"}'))
         self.request = {
             "seconds": PATIENCE,
+            "program_seconds": PATIENCE,
             "etcd": {"url": f"http://{http.address}", "socket": self.path("etcd.sock"), "data_directory": self.directory, "login": None},
             "patroni_url": f"http://{http.address}",
             "haproxy": {
@@ -217,14 +218,21 @@ class ProbeTest(TestCase):
 
     def test_a_query_that_hangs_or_has_a_bug_is_an_error(self):
         run = probe.Probe(self.request)
-        run.patience = PATIENCE
         # The time is up as soon as the two other queries have ended.
-        self.patch(probe, "time", types.SimpleNamespace(monotonic=lambda: PATIENCE if len(run.results) == 2 else 0))
+        self.patch(probe, "time", types.SimpleNamespace(monotonic=lambda: run.patience if len(run.results) == 2 else 0))
         hanging = Haproxy(self.hanging_server(self.path("hanging.sock")).path, PATIENCE)
         self.assertEqual(
             run.run({"bug": lambda: {}["key"], "empty": list, "hangs": hanging.stat}),
-            {"hangs": {"error": f"no response within {PATIENCE} s"}, "bug": {"error": "KeyError: 'key'"}, "empty": {"ok": []}},
+            {"hangs": {"error": f"no response within {run.patience} s"}, "bug": {"error": "KeyError: 'key'"}, "empty": {"ok": []}},
         )
+
+    def test_a_busy_host_gets_more_time_to_run_a_program_but_a_hang_is_reported(self):
+        # The other queries may take one second in all.
+        request = {**self.request, "seconds": 0, "programs": {"options": {"etcd": "--version"}, "is_thorough": False}}
+        self.program("systemctl", "sleep 1.2")
+        self.assertEqual(probe.collect(request)["programs"], {"ok": {"obstacles": [], "interpreter_links": []}})
+        self.program("systemctl", "exec sleep 60")
+        self.assertRegex(probe.collect({**request, "program_seconds": 1})["programs"]["error"], "no response within")
 
     def test_a_failing_disk_is_not_left_out(self):
         failure = mock.Mock(side_effect=OSError(errno.EIO, "Input/output error"))

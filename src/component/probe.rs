@@ -15,6 +15,9 @@ use crate::protocol::{
 
 /// The default timeout of a single query, in seconds.
 const QUERY_SECONDS: u32 = 3;
+/// The default timeout of a query that starts programs. A busy host needs many times longer for it than an idle one. It must stay
+/// below the timeout of the whole request.
+const PROGRAM_SECONDS: u32 = 20;
 
 /// Returns the queries that `asked` selects, for the node's own services. Those that need a missing secret are left out.
 pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: Asked<'_>) -> ProbeRequest {
@@ -43,6 +46,7 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
     };
     ProbeRequest {
         seconds: asked.limit.unwrap_or(QUERY_SECONDS),
+        program_seconds: asked.limit.unwrap_or(PROGRAM_SECONDS),
         etcd: is_voter.then(|| EtcdQuery {
             url: cluster.url(Endpoint::EtcdClient, node),
             socket: Endpoint::ETCD_SOCKET.to_owned(),

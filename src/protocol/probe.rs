@@ -12,6 +12,8 @@ use super::Password;
 pub struct ProbeRequest {
     /// The timeout of a single query.
     pub seconds: u32,
+    /// The timeout of a query that starts programs on the host. Its duration grows with the host's load.
+    pub program_seconds: u32,
     /// The host's etcd member.
     pub etcd: Option<EtcdQuery>,
     /// The URL of the host's Patroni.

@@ -38,6 +38,9 @@ SITE_GUARD = "quorate-site-guard.service"
 # The modules with a function `collect`. Each has a field in the request and in the result, and is compiled only if it is requested.
 CHECKS = ("client", "programs", "runtime", "set_aside", "startup")
 
+# These queries start programs on the host, so a busy host needs much longer for them. The others wait for a daemon or for the network.
+PROGRAM_QUERIES = ("firewall", "programs", "startup", "units", "unusable_guards")
+
 # Exists once a run of `apply` has completed on this host.
 CURRENT_GENERATION = "/var/lib/quorate/generations/current"
 
@@ -143,6 +146,14 @@ class Probe:
         database = request["database"]
         is_slow = request["write_test"] or request["network"] or (database and database["contents"])
         self.patience = 3 * self.seconds if is_slow else self.seconds + 1
+
+    def seconds_for(self, name: str) -> int:
+        """Returns the timeout of one step of a query."""
+        return self.request["program_seconds"] if name in PROGRAM_QUERIES else self.seconds
+
+    def patience_for(self, name: str) -> int:
+        """Returns the timeout of a whole query."""
+        return max(self.patience, self.seconds_for(name) + 1)
 
     def patroni_status(self, client: patroni.Patroni) -> HttpReply:
         """Returns Patroni's status. For a replica that does not stream, it also records what the node does to rejoin."""
@@ -289,22 +300,23 @@ class Probe:
             if request["etcd"]:
                 queries["etcd_away"] = lambda: etcd.unreachable_peers(tests["etcd_peers"], seconds)
             if rules_file := tests["firewall_rules"]:
-                queries["firewall"] = lambda: firewall_state(rules_file, seconds)
+                queries["firewall"] = lambda: firewall_state(rules_file, self.seconds_for("firewall"))
         if request["certificates"]:
             queries["shown"] = self.certificate_faults
         if request["units"]:
-            queries["units"] = lambda: systemd.states(request["units"], self.patience)
+            queries["units"] = lambda: systemd.states(request["units"], self.patience_for("units"))
         if logs := request["logs"]:
             from .logs import collect as read_logs
 
             queries["logs"] = lambda: read_logs(logs, self.answer, seconds)
         if (startup := request.get("startup")) and startup["server"] and not startup.get("skips_trial"):
-            queries["unusable_guards"] = lambda: import_module("quorate_node.checks.guards").unusable(2 * seconds)
+            guard_seconds = self.patience_for("unusable_guards")
+            queries["unusable_guards"] = lambda: import_module("quorate_node.checks.guards").unusable(guard_seconds)
         if site := request.get("site"):
             queries["site"] = partial(run_check, "patroni.members", site, seconds)
         for name in CHECKS:
             if query := request.get(name):
-                queries[name] = partial(run_check, f"checks.{name}", query, seconds)
+                queries[name] = partial(run_check, f"checks.{name}", query, self.seconds_for(name))
         return queries
 
     def record(self, name: str, query: Callable[[], object]) -> None:
@@ -326,15 +338,16 @@ class Probe:
         return self.results.get(name, {}).get("ok")
 
     def run(self, queries: Queries) -> dict[str, QueryResult]:
-        deadline = time.monotonic() + self.patience
+        began = time.monotonic()
         self.finished = {name: threading.Event() for name in queries}
-        threads = [threading.Thread(target=self.record, args=item, daemon=True) for item in queries.items()]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join(max(0, deadline - time.monotonic()))
-        timed_out: dict[str, QueryResult] = {name: {"error": f"no response within {self.patience} s"} for name in queries}
-        return {**timed_out, **self.results}
+        for item in queries.items():
+            threading.Thread(target=self.record, args=item, daemon=True).start()
+        results: dict[str, QueryResult] = {}
+        for name, finished in self.finished.items():
+            patience = self.patience_for(name)
+            finished.wait(max(0, began + patience - time.monotonic()))
+            results[name] = {"error": f"no response within {patience} s"}
+        return {**results, **self.results}
 
 
 def awaits_installation(request: ProbeRequest) -> bool:
