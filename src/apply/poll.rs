@@ -51,6 +51,11 @@ impl Timer {
         self.started.elapsed()
     }
 
+    /// Returns the time that has counted toward the limit.
+    pub(crate) const fn spent(&self) -> Duration {
+        self.spent
+    }
+
     /// Excludes the time from the end of the previous attempt to the end of this one, because the cluster made progress in it.
     pub(crate) fn extend(&mut self) {
         self.progressed = true;

@@ -78,6 +78,14 @@ pub(crate) async fn observe_with(
 /// # Errors
 /// [`ObserveError::Hosts`] when no host responds.
 pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Finding>, ObserveError> {
+    Ok(verify_hosts(context, fleet).await?.1)
+}
+
+/// As [`verify`], with the observation that the findings come from.
+pub(super) async fn verify_hosts(
+    context: &RunContext<'_>,
+    fleet: &Fleet,
+) -> Result<(Observation, Vec<Finding>), ObserveError> {
     let (events, _received) = Events::channel();
     let (observation, _) =
         observe_hosts(context, fleet, &events, Depth::Messages, Unfit::Skipped, &PackageVersions::new()).await?;
@@ -105,7 +113,7 @@ pub async fn verify(context: &RunContext<'_>, fleet: &Fleet) -> Result<Vec<Findi
     findings.extend(plan::bad_versions_running(context.cluster, &observation.hosts, &observation.cluster_state));
     findings.extend(plan::unmaintained_server(context.cluster, &observation.hosts));
     findings.extend(plan::unprotected_haproxy(&observation.desired));
-    Ok(findings)
+    Ok((observation, findings))
 }
 
 /// The state of the hosts, without the health of their services.

@@ -1,42 +1,144 @@
 //! Runs the health checks of `quorate verify`, once or until the cluster is healthy.
+//!
+//! A complete pass starts programs on every host, and takes CPU time from a cluster that is recovering. So a wait repeats only the
+//! queries that show the faults of the last complete pass. Its result always comes from a complete pass.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::collect::verify;
+use super::collect::verify_hosts;
 use super::error::ObserveError;
 use super::pace::pause_after;
-use super::run_context::RunContext;
-use crate::health::{Finding, Level, Verdict};
+use super::probe::{self, Depth};
+use super::{Observation, RunContext};
+use crate::cluster::Node;
+use crate::health::{Finding, Level, Scope};
 use crate::host::{Fleet, HostError};
+use crate::verify::NO_ANSWER;
 
-/// Repeats all health checks until they pass or `limit` has elapsed, and returns the last result. The checks run at least once.
-pub async fn wait_until_healthy(context: &RunContext<'_>, limit: Duration) -> Result<Vec<Finding>, ObserveError> {
+/// The longest time between two complete passes. It limits the delay if a quick check reports a fault that a complete pass would not.
+const COMPLETE_PASS_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The queries that a wait repeats.
+#[derive(Clone, Copy)]
+enum QuickCheck {
+    /// The members of etcd and Patroni, and HAProxy's routes.
+    Members,
+    /// The units, the VIP, PostgreSQL's own state and the test write, too.
+    Clients,
+}
+
+/// Runs the health checks until they pass or `limit` has elapsed, and returns the findings of the last complete pass. `connect` logs in
+/// to nodes. It is called again only for the nodes that do not respond.
+pub async fn wait_until_healthy(
+    context: &RunContext<'_>,
+    limit: Duration,
+    connect: impl AsyncFn(Vec<Node>) -> Result<Fleet, HostError>,
+) -> Result<Vec<Finding>, ObserveError> {
     let began = Instant::now();
-    loop {
-        let attempt = Instant::now();
-        let result = connect_and_verify(context).await;
-        let may_improve = match &result {
-            Ok(findings) => Verdict::of(findings).level() != Level::Ok,
-            Err(ObserveError::Hosts(errors)) => !errors.iter().any(HostError::is_unsupported_state),
-            Err(_) => false,
-        };
-        if !may_improve || began.elapsed() >= limit {
-            return result;
+    let fleet = connect(context.cluster.nodes.clone()).await?;
+    let mut wait = Wait { context, connect, fleet, began, limit };
+    let result = Box::pin(wait.run()).await;
+    wait.fleet.close().await;
+    result
+}
+
+struct Wait<'a, Connect> {
+    context: &'a RunContext<'a>,
+    connect: Connect,
+    fleet: Fleet,
+    began: Instant,
+    limit: Duration,
+}
+
+impl<Connect: AsyncFn(Vec<Node>) -> Result<Fleet, HostError>> Wait<'_, Connect> {
+    fn is_over(&self) -> bool {
+        self.began.elapsed() >= self.limit
+    }
+
+    async fn run(&mut self) -> Result<Vec<Finding>, ObserveError> {
+        // The faults of the last pass, if no quick check has shown any of them.
+        let mut hidden_faults = BTreeSet::new();
+        loop {
+            let pass = Instant::now();
+            let (observation, findings) = match self.complete_pass().await {
+                Err(ObserveError::Hosts(errors))
+                    if !self.is_over() && !errors.iter().any(HostError::is_unsupported_state) =>
+                {
+                    pause_after(pass).await;
+                    self.reconnect(self.context.cluster.nodes.clone()).await?;
+                    continue;
+                }
+                result => result?,
+            };
+            let faults = fault_ids(&findings);
+            if faults.is_empty() || self.is_over() {
+                return Ok(findings);
+            }
+            self.prepare_next_attempt(pass, &findings).await?;
+            if faults != hidden_faults {
+                let were_shown = self.repeat_quick_checks(&observation, &faults).await?;
+                hidden_faults = if were_shown { BTreeSet::new() } else { faults };
+            }
         }
+    }
+
+    async fn complete_pass(&self) -> Result<(Observation, Vec<Finding>), ObserveError> {
+        if self.fleet.hosts().next().is_none() {
+            return Err(ObserveError::Hosts(self.fleet.left_out().values().cloned().collect()));
+        }
+        Box::pin(verify_hosts(self.context, &self.fleet)).await
+    }
+
+    /// Repeats each quick check while it shows one of the faults, the cheapest check first. Returns whether any of them did.
+    async fn repeat_quick_checks(
+        &mut self,
+        observation: &Observation,
+        faults: &BTreeSet<&str>,
+    ) -> Result<bool, ObserveError> {
+        let began = Instant::now();
+        let mut were_shown = false;
+        for check in [QuickCheck::Members, QuickCheck::Clients] {
+            while !self.is_over() && began.elapsed() < COMPLETE_PASS_INTERVAL {
+                let attempt = Instant::now();
+                let (probes, scope) = match check {
+                    QuickCheck::Members => (probe::ask(self.context, &self.fleet, Depth::Health).await, Scope::Routes),
+                    QuickCheck::Clients => {
+                        let mut probes = probe::ask_as_client(self.context, &self.fleet).await;
+                        probe::write_elsewhere(self.context, &self.fleet, &mut probes).await;
+                        (probes, Scope::Everything)
+                    }
+                };
+                let findings = observation.evaluate(self.context, &probes, scope);
+                if fault_ids(&findings).is_disjoint(faults) {
+                    break;
+                }
+                were_shown = true;
+                self.prepare_next_attempt(attempt, &findings).await?;
+            }
+        }
+        Ok(were_shown)
+    }
+
+    /// Pauses, and then logs in again to the hosts that did not respond. They may have been rebooted.
+    async fn prepare_next_attempt(&mut self, attempt: Instant, findings: &[Finding]) -> Result<(), HostError> {
         pause_after(attempt).await;
+        let is_silent = |node: &&Node| {
+            findings.iter().any(|finding| finding.id == NO_ANSWER && finding.subject == node.name.as_str())
+        };
+        self.reconnect(self.context.cluster.nodes.iter().filter(is_silent).cloned().collect()).await
+    }
+
+    async fn reconnect(&mut self, nodes: Vec<Node>) -> Result<(), HostError> {
+        if !nodes.is_empty() {
+            self.fleet.replace((self.connect)(nodes).await?).await;
+        }
+        Ok(())
     }
 }
 
-/// Opens new connections for each attempt, because a host that was down may be back.
-async fn connect_and_verify(context: &RunContext<'_>) -> Result<Vec<Finding>, ObserveError> {
-    let (mut fleet, unreachable) = Fleet::connect(context.cluster).await?;
-    if fleet.hosts().next().is_none() {
-        return Err(ObserveError::Hosts(unreachable.into_values().collect()));
-    }
-    fleet.leave_out(unreachable);
-    let findings = verify(context, &fleet).await;
-    fleet.close().await;
-    findings
+fn fault_ids(findings: &[Finding]) -> BTreeSet<&'static str> {
+    findings.iter().filter(|finding| finding.level != Level::Ok).map(|finding| finding.id).collect()
 }

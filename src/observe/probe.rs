@@ -47,10 +47,27 @@ pub(crate) async fn ask_all(context: &RunContext<'_>, fleet: &Fleet, depth: Dept
     let only_plan = depth == Depth::Plan;
     let token = token().filter(|_| depth >= Depth::Everything);
     let logs = if depth == Depth::Messages { OfLogs::Everything } else { OfLogs::Nothing };
+    let token = token.as_deref();
+    ask_each(context, fleet, Asked { logs, units, database, contents, only_plan, network, token, ..Asked::default() })
+        .await
+}
+
+/// As [`Depth::Everything`], without the expensive queries: the scan of each database, and the tests of the programs and of a start.
+pub(crate) async fn ask_as_client(context: &RunContext<'_>, fleet: &Fleet) -> Probes {
+    let (database, token) = (OfDatabase::Everything, token());
+    ask_each(
+        context,
+        fleet,
+        Asked { units: true, database, network: true, token: token.as_deref(), ..Asked::default() },
+    )
+    .await
+}
+
+/// Sends the same queries to every node, except that only the first database node runs the write test.
+async fn ask_each(context: &RunContext<'_>, fleet: &Fleet, asked: Asked<'_>) -> Probes {
     let writer = database_hosts(context, fleet).next().map(|host| &host.name);
     let queries = fleet.hosts().map(|host| {
-        let token = token.as_deref().filter(|_| writer == Some(&host.name));
-        let asked = Asked { logs, units, database, contents, only_plan, network, token, ..Asked::default() };
+        let asked = Asked { token: asked.token.filter(|_| writer == Some(&host.name)), ..asked };
         async move { (host.name.clone(), query(context, host, asked).await) }
     });
     let mut probes = left_out(fleet);

@@ -22,13 +22,16 @@ use crate::health::{
 };
 use crate::message::msg;
 
+/// The id of the finding for a host that could not be queried.
+pub const NO_ANSWER: &str = "host.answers";
+
 /// Returns a finding for each host that could not be asked.
 pub fn silent(probes: &Probes) -> Vec<Finding> {
     let silent = probes.iter().filter_map(|(name, probe)| Some((name, probe.as_ref().err()?)));
     let finding = |(name, silence): (&NodeName, &Silence)| {
         let reason = &silence.reason;
         let text = if silence.names_host { reason.clone() } else { msg!("could not query {name}: {reason}") };
-        Finding::degraded("host.answers", name, text).remedy(silence.remedy.clone())
+        Finding::degraded(NO_ANSWER, name, text).remedy(silence.remedy.clone())
     };
     silent.map(finding).collect()
 }

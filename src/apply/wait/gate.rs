@@ -27,6 +27,30 @@ const REPAIR_GRACE: Duration = Duration::from_secs(5);
 /// The interval between progress messages.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The longest time between two complete attempts of a check that needs the expensive probes.
+const COMPLETE_ATTEMPT_INTERVAL: Duration = Duration::from_secs(15);
+
+/// The queries of one attempt.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Queries {
+    /// The state of the daemons.
+    Members,
+    /// SQL queries, a write through the entry address, and connections between the nodes, too.
+    Clients,
+    /// The scan of each database, and the tests of the programs and of a start, too.
+    Everything,
+}
+
+/// The result of one attempt.
+struct Answer {
+    probes: Probes,
+    findings: Vec<Finding>,
+    /// The findings that keep the check from passing.
+    missing: Vec<Finding>,
+    /// Those of them that the run may have caused.
+    new: Vec<Finding>,
+}
+
 /// One health check, with its exceptions.
 pub(super) struct Check<'a> {
     /// The findings that must be good, and the time limit.
@@ -39,6 +63,8 @@ pub(super) struct Check<'a> {
     pub(super) unit: &'a str,
     /// Whether to trigger Patroni's HA loop, which otherwise runs every `loop_wait` seconds.
     pub(super) wake: bool,
+    /// Whether the run reports all findings of this check as its result.
+    pub(super) ends_run: bool,
     /// The changed node, for a gate that concerns only that node.
     pub(super) node: Option<&'a NodeName>,
 }
@@ -58,15 +84,20 @@ impl Check<'_> {
         // replica, because the lag is calculated from the responses of the leader and the replica.
         let mut single_node = self.only_node(run);
         // A full check is the last chance to see a repair take effect.
-        let grace = if self.is_full() { REPAIR_GRACE * 3 } else { REPAIR_GRACE };
-        let last = poll(Duration::from_secs(self.gate.seconds), Pace::Adaptive, async |timer| {
-            let (probes, non_members) = self.probe(run, single_node.take()).await;
-            let findings = run.observation.evaluate(run.context, &probes, self.gate.scope);
-            let missing = self.failing(run, &findings, &non_members);
-            let is_new = |finding: &&Finding| {
-                !self.is_preexisting(finding) && !self.is_caused_by_unhealthy_replicas(finding, &findings)
+        let grace = if self.queries() > Queries::Members { REPAIR_GRACE * 3 } else { REPAIR_GRACE };
+        let limit = Duration::from_secs(self.gate.seconds);
+        let (mut last_complete, mut faults) = (Instant::now(), Vec::new());
+        let last = poll(limit, Pace::Adaptive, async |timer| {
+            // The attempts before a timeout are complete, because its error reports their findings.
+            let is_late = timer.spent() + COMPLETE_ATTEMPT_INTERVAL > limit;
+            let known = if is_late || last_complete.elapsed() > COMPLETE_ATTEMPT_INTERVAL { &[][..] } else { &faults };
+            let Answer { probes, findings, missing, new } = if let Some(answer) = self.still_failing(run, known).await {
+                answer
+            } else {
+                let answer = self.attempt(run, single_node.take(), self.queries()).await;
+                (last_complete, faults) = (Instant::now(), answer.new.iter().map(|finding| finding.id).collect());
+                answer
             };
-            let new: Vec<Finding> = missing.iter().filter(is_new).cloned().collect();
             if missing.is_empty() || (new.is_empty() && timer.elapsed() > grace) {
                 return Ok(Attempt::Done(Ok(findings)));
             }
@@ -102,11 +133,43 @@ impl Check<'_> {
         }
     }
 
-    /// Returns whether the gate needs the expensive probes: SQL queries, a write through the VIP, and connections between the nodes.
-    fn is_full(&self) -> bool {
+    /// Returns the queries that the gate's findings need.
+    fn queries(&self) -> Queries {
         let ids = self.gate.findings;
-        let needs_sql = ids.is_empty() || ids.iter().any(|id| id.starts_with("sql") || id.starts_with("backup"));
-        self.gate.scope == Scope::Everything && needs_sql
+        let needs = |prefix| ids.iter().any(|id| id.starts_with(prefix));
+        if self.gate.scope < Scope::Everything {
+            Queries::Members
+        } else if self.ends_run || ids.is_empty() || needs("backup") {
+            Queries::Everything
+        } else if needs("sql") {
+            Queries::Clients
+        } else {
+            Queries::Members
+        }
+    }
+
+    /// Runs the queries, and evaluates them.
+    async fn attempt(&self, run: &Run<'_>, node: Option<&NodeName>, queries: Queries) -> Answer {
+        let (probes, non_members) = Box::pin(self.probe(run, node, queries)).await;
+        let findings = run.observation.evaluate(run.context, &probes, self.gate.scope);
+        let missing = self.failing(run, &findings, &non_members);
+        let is_new = |finding: &&Finding| {
+            !self.is_preexisting(finding) && !self.is_caused_by_unhealthy_replicas(finding, &findings)
+        };
+        let new = missing.iter().filter(is_new).cloned().collect();
+        Answer { probes, findings, missing, new }
+    }
+
+    /// Returns the result of cheaper queries if they still show one of these faults. It can only make the wait continue.
+    async fn still_failing(&self, run: &Run<'_>, faults: &[&str]) -> Option<Answer> {
+        if faults.is_empty() || self.queries() < Queries::Everything {
+            return None;
+        }
+        let mut answer = self.attempt(run, None, Queries::Clients).await;
+        for findings in [&mut answer.missing, &mut answer.new] {
+            findings.retain(|finding| faults.contains(&finding.id));
+        }
+        Some(answer).filter(|answer| !answer.new.is_empty())
     }
 
     /// Returns the changed node if the check concerns no other node, and its own response can suffice.
@@ -116,19 +179,20 @@ impl Check<'_> {
     }
 
     /// Probes one node or all. Also returns the nodes that are not members at this step, whose responses are discarded.
-    async fn probe<'r>(&self, run: &Run<'r>, node: Option<&NodeName>) -> (Probes, Vec<&'r NodeName>) {
+    async fn probe<'r>(&self, run: &Run<'r>, node: Option<&NodeName>, queries: Queries) -> (Probes, Vec<&'r NodeName>) {
         let Run { context, fleet, events, observation } = *run;
-        let depth = if self.is_full() { Depth::Everything } else { Depth::Health };
         let units = self.gate.scope == Scope::Everything;
-        let mut probes = match node {
-            Some(node) => probe::ask_one(context, fleet, node, units).await,
-            None => probe::ask_all(context, fleet, depth, units).await,
+        let mut probes = match (node, queries) {
+            (Some(node), _) => probe::ask_one(context, fleet, node, units).await,
+            (None, Queries::Members) => probe::ask_all(context, fleet, Depth::Health, units).await,
+            (None, Queries::Clients) => probe::ask_as_client(context, fleet).await,
+            (None, Queries::Everything) => probe::ask(context, fleet, Depth::Everything).await,
         };
         let non_members = non_members(context, observation, events);
         for name in &non_members {
             probes.insert((*name).clone(), Err(msg!("the node is not a member of the cluster at this step").into()));
         }
-        if self.is_full() && !non_members.is_empty() {
+        if queries > Queries::Members && !non_members.is_empty() {
             probe::write_elsewhere(context, fleet, &mut probes).await;
         }
         (probes, non_members)
@@ -212,7 +276,15 @@ mod tests {
                 .with_faults(["db01/work_mem"])
         };
         let gate = patroni::all_well(1);
-        let check = Check { gate, ignored: &[], preexisting: &[finding("for 5 s")], unit: "", wake: false, node: None };
+        let check = Check {
+            gate,
+            ignored: &[],
+            preexisting: &[finding("for 5 s")],
+            unit: "",
+            wake: false,
+            ends_run: false,
+            node: None,
+        };
         assert!(check.is_preexisting(&finding("for 9 s")));
         let old = || finding("for 5 s");
         for new in [
@@ -230,7 +302,15 @@ mod tests {
     fn an_unhealthy_replica_does_not_explain_a_fault_of_another_replica() {
         let finding = |id| Finding::degraded(id, "cluster", Message::default());
         let preexisting = &[finding(patroni::REPLICAS).naming(["db03"]), finding("host.room").naming(["db02"])];
-        let check = Check { gate: patroni::all_well(1), ignored: &[], preexisting, unit: "", wake: false, node: None };
+        let check = Check {
+            gate: patroni::all_well(1),
+            ignored: &[],
+            preexisting,
+            unit: "",
+            wake: false,
+            ends_run: false,
+            node: None,
+        };
         let current = [finding(patroni::REPLICAS).naming(["db02", "db03"])];
         let is_explained = |replicas: &[&str]| {
             check.is_caused_by_unhealthy_replicas(&finding("haproxy.routes").explained_by(replicas), &current)

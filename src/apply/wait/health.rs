@@ -48,7 +48,7 @@ pub(crate) async fn wait_without_logs(run: &Run<'_>, gate: HealthWait) -> Result
 
 fn between_actions(observation: &Observation, gate: HealthWait) -> Check<'_> {
     let (ignored, preexisting) = (pending_findings(observation), tolerated_faults(observation));
-    Check { gate, ignored, preexisting, unit: "", wake: gate.scope == Scope::Members, node: None }
+    Check { gate, ignored, preexisting, unit: "", wake: gate.scope == Scope::Members, ends_run: false, node: None }
 }
 
 /// Returns the findings that cannot be good until the plan has changed the settings: the choice of synchronous standbys.
@@ -111,7 +111,7 @@ pub(crate) async fn current_leader(run: &Run<'_>) -> Result<NodeName, ApplyError
 /// Waits until the transient faults have cleared, and returns all findings.
 pub(crate) async fn transient_faults_cleared(run: &Run<'_>) -> Result<Vec<Finding>, ApplyError> {
     let gate = HealthWait::new(phrase!("replication and routing to settle"), Scope::Everything, &TRANSIENT, 60);
-    closing(run, Check { gate, ignored: &[], preexisting: &[], unit: "", wake: true, node: None }).await
+    closing(run, Check { gate, ignored: &[], preexisting: &[], unit: "", wake: true, ends_run: true, node: None }).await
 }
 
 /// Runs the check whose findings end a run. A standby site gets time to reconnect, but never fails the check.
@@ -164,6 +164,6 @@ pub(crate) async fn all_checks_pass(run: &Run<'_>) -> Result<Vec<Finding>, Apply
     preexisting
         .extend(observation.health.iter().filter(|finding| component::finding_kind(finding.id).external).cloned());
     let unit = ComponentName::Patroni.as_str();
-    let check = Check { gate, ignored: &[], preexisting: &preexisting, unit, wake: true, node: None };
+    let check = Check { gate, ignored: &[], preexisting: &preexisting, unit, wake: true, ends_run: true, node: None };
     Ok(verify::fold(run.context.cluster, closing(run, check).await?))
 }

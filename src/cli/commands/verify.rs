@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use quorate::health::Verdict;
+use quorate::host::Fleet;
 use quorate::message::phrase;
 use quorate::observe;
 use quorate::report::table;
@@ -28,7 +29,8 @@ pub(crate) fn run(context: &Context, verb: &Verify) -> Result<ExitCode, Failure>
     let run = input.run_context();
     let what = if verb.wait.is_some() { phrase!("waiting for the cluster to be healthy") } else { CHECKING_HOSTS };
     let findings = context.step(what, async {
-        let mut findings = observe::wait_until_healthy(&run, Duration::from_secs(verb.wait.unwrap_or(0))).await?;
+        let limit = Duration::from_secs(verb.wait.unwrap_or(0));
+        let mut findings = observe::wait_until_healthy(&run, limit, Fleet::connect_reachable).await?;
         context.review_remedies(&mut findings).await;
         Ok::<_, Failure>(findings)
     })?;

@@ -32,6 +32,16 @@ impl Fleet {
         Self::connect_to(cluster.database_nodes().cloned().collect()).await
     }
 
+    /// Connects to these nodes, and leaves out those that cannot be reached.
+    ///
+    /// # Errors
+    /// What failed before any host was tried.
+    pub async fn connect_reachable(nodes: Vec<Node>) -> Result<Self, HostError> {
+        let (mut fleet, unreachable) = Self::connect_to(nodes).await?;
+        fleet.leave_out(unreachable);
+        Ok(fleet)
+    }
+
     async fn connect_to(nodes: Vec<Node>) -> Result<(Self, BTreeMap<NodeName, HostError>), HostError> {
         let folder = Folder::new().map_err(HostError::local)?;
         let folder = Arc::new(folder);

@@ -1,6 +1,7 @@
-//! Replaces the connection to a host that has rebooted, while the run keeps the cluster lock on the other hosts.
+//! Replaces the connection to a host that has rebooted, while the run keeps its connections to the other hosts.
 
 use super::{CONNECT_LIMIT, Fleet, Host, Ordering, PATIENCE};
+use crate::cluster::NodeName;
 use crate::host::{HostError, Transport};
 
 impl Host {
@@ -22,6 +23,17 @@ impl Host {
 }
 
 impl Fleet {
+    /// Takes the connections and the failures of `newer` in place of its own for the same nodes. Neither fleet may hold the cluster lock.
+    pub async fn replace(&mut self, mut newer: Self) {
+        let is_replaced = |name: &NodeName| newer.hosts.contains_key(name) || newer.left_out.contains_key(name);
+        let former = Self::new(self.hosts.extract_if(.., |name, _| is_replaced(name)).map(|(_, host)| host));
+        self.left_out.retain(|name, _| !is_replaced(name));
+        newer.left_out.append(&mut self.left_out);
+        let hosts = std::mem::take(&mut self.hosts).into_values().chain(newer.hosts.into_values());
+        *self = Self { left_out: newer.left_out, ..Self::new(hosts) };
+        former.close().await;
+    }
+
     /// Takes this run's lock through a connection from [`Host::connect_again`], and sends all further commands for that host through it.
     /// A connection can be replaced once in a run.
     ///
