@@ -106,6 +106,9 @@ if [ -n "$packages" ]; then
     # The lists may be there and fresh enough; if not, they are fetched.
     install >/dev/null 2>&1 || { apt-get -q -o DPkg::Lock::Timeout=300 update && install; }
 fi
-if [ "$for_what" = test ] || [ "$for_what" = full ]; then install_cargo_plugin nextest 0.9.132; fi
+if [ "$for_what" = test ] || [ "$for_what" = full ]; then
+    install_cargo_plugin nextest 0.9.132
+    for version in oldest newest; do scripts/python.sh "$version" --install >/dev/null; done
+fi
 if [ "$for_what" != build ] && [ "$for_what" != dist ]; then install_cargo_plugin deny 0.19.0; fi
 if [ "$for_what" = full ]; then install_rclone; fi
