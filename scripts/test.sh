@@ -19,8 +19,7 @@ if (($# == 0)); then
     { $stage lint scripts/lint.sh && $stage unit scripts/unit.sh; } >"$log" 2>&1 &
     code=0
     # The installation is one of these tests, so no base of an earlier run is used.
-    # With a third lab, the idle daemons would take more CPU time than the overlap saves.
-    install --bases && NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-2} $stage lab scripts/run-tests.sh lab shards::basic:: || code=$?
+    install --bases && $stage lab scripts/run-tests.sh lab shards::basic:: || code=$?
     # The labs of failed tests are kept for inspection.
     ((code)) || scripts/labs.sh
     wait "$!" || code=$?
@@ -30,7 +29,15 @@ if (($# == 0)); then
 fi
 
 shift
-known=(offline)
+# The shard `core` proves the main job with tests of other shards.
+core=(
+    shards::basic::diff_and_rolling_apply
+    shards::basic::failover_and_vip_move
+    shards::changes::changed_files_and_settings
+    shards::changes::drift_rollbacks_and_lost_data
+    shards::changes::invalid_changes
+)
+known=(offline core)
 for file in tests/lab/shards/*.rs; do
     [[ $file == */mod.rs ]] || known+=("$(basename "$file" .rs)")
 done
@@ -41,7 +48,11 @@ for shard; do
         echo "test-full: there is no shard \"$shard\"; the shards are: ${known[*]}" >&2
         exit 2
     fi
-    [[ $shard == offline ]] || filters+=("shards::$shard::")
+    case $shard in
+    offline) ;;
+    core) filters+=("${core[@]}") ;;
+    *) filters+=("shards::$shard::") ;;
+    esac
 done
 
 scripts/setup.sh full

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::actions::Plan;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use super::values::live;
+use super::values::{FIND_STAGED, live};
 use crate::harness::{DEADLINE, Run, until, until_within};
 
 /// One of two states that differ in something of every component.
@@ -147,8 +147,10 @@ pub(crate) fn broken_when(
 
 /// No staged file, no undo, no timer, no lock, no connection of ours stays.
 pub(crate) fn nothing_left(stage: &Stage) {
-    let look = "find / -xdev -name '.quorate-new-*' 2>/dev/null; ls /var/lib/quorate/undo /run/quorate/holder 2>/dev/null; \
-                systemctl list-units --all --no-legend --plain 'quorate-undo-*'; true";
+    let look = &format!(
+        "{FIND_STAGED}; ls /var/lib/quorate/undo /run/quorate/holder 2>/dev/null; \
+         systemctl list-units --all --no-legend --plain 'quorate-undo-*'; true"
+    );
     until("nothing of a run is left", || {
         NODES
             .into_iter()

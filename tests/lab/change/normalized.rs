@@ -3,11 +3,12 @@
 use serde_json::json;
 
 use super::actions::Plan;
+use super::rows::LOWERED_PARAMETERS;
 use super::stage::Stage;
-use super::table::APPLY;
+use super::table::{self, APPLY};
 
+/// The same rolling restart raises two other parameters, which the last steps take back.
 pub(crate) fn run(stage: &mut Stage) {
-    let before = stage.remembered();
     let writer = stage.writer();
     let mark = writer.good();
     let values = [
@@ -18,6 +19,8 @@ pub(crate) fn run(stage: &mut Stage) {
         ("timezone", "asia/tokyo", "Asia/Tokyo"),
         ("default_text_search_config", "german", "german"),
         ("wal_buffers", "16kB", "32kB"),
+        ("track_activity_query_size", "4096", "4kB"),
+        ("max_connections", "230", "230"),
         ("session_preload_libraries", "auto_explain", "auto_explain"),
         ("auto_explain.log_verbose", "t", "on"),
         ("auto_explain.log_level", "debug", "debug2"),
@@ -28,6 +31,8 @@ pub(crate) fn run(stage: &mut Stage) {
         parameters[name] = json!(written);
     }
     stage.set("postgresql.parameters", parameters);
+    // By default, HAProxy's limit follows `max_connections`.
+    stage.set("haproxy.server_max_connections", json!(80));
     // quorate's own sessions override these two.
     stage.set("postgresql.parameters.client_encoding", json!("sjis"));
     stage.set("postgresql.parameters.application_name", json!("unnamed"));
@@ -47,7 +52,6 @@ pub(crate) fn run(stage: &mut Stage) {
     assert!(report.contains("datestyle") && report.contains("client_encoding"), "{report}");
     stage.run(APPLY).exits(0);
     assert_eq!(stage.everywhere("SHOW datestyle"), ["ISO, DMY"; 3]);
-    assert_eq!(Plan::of(stage).ids, Vec::<String>::new());
 
     stage.set("postgresql.parameters.client_encoding", json!("sjiss"));
     stage.run(APPLY).exits(8);
@@ -55,6 +59,6 @@ pub(crate) fn run(stage: &mut Stage) {
     assert_eq!(stage.everywhere(in_file), ["sjis"; 3]);
 
     writer.since(mark).assert_interrupted_at_most(1);
-    stage.restore(before);
-    stage.run(APPLY).exits(0);
+    stage.set("postgresql.parameters.client_encoding", json!("sjis"));
+    table::run(stage, LOWERED_PARAMETERS);
 }

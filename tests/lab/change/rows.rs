@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::settings;
 use super::stage::{NODES, Stage};
+use super::table::Step;
 
 /// One change. Notations are those of [`super::actions::Roles`].
 pub(crate) struct Row {
@@ -11,7 +12,7 @@ pub(crate) struct Row {
     pub(crate) name: &'static str,
     /// How.
     pub(crate) change: fn(&mut Stage),
-    /// The actions of the plan, without those that only carry files; empty if there is nothing to do.
+    /// The actions of the plan, without those that only carry files; empty if it adds none.
     pub(crate) plan: &'static str,
     /// What must be done before what.
     pub(crate) order: &'static [(&'static str, &'static str)],
@@ -21,7 +22,7 @@ pub(crate) struct Row {
     pub(crate) reloaded: &'static str,
     /// Whether the VIP has another holder afterwards.
     pub(crate) moves_vip: bool,
-    /// How often the writer's session may be interrupted.
+    /// How many interruptions of the writer's session it adds to its step.
     pub(crate) outages: usize,
     /// That it is live.
     pub(crate) proof: fn(&Stage),
@@ -165,7 +166,6 @@ const FILES: &[Row] = &[
         // The VIP is made to move before its holder's HAProxy restarts.
         restarted: "haproxy@all keepalived@holder",
         moves_vip: true,
-        outages: 1,
         proof: |stage| {
             for node in NODES {
                 let limits = stage.root(node, "cat /proc/$(systemctl show -p MainPID --value haproxy)/limits");
@@ -222,18 +222,52 @@ const FILES: &[Row] = &[
     },
 ];
 
-/// Returns the upgrades and the changes of files. Each row starts from the state that the previous one has left.
-pub(crate) fn versions_and_files() -> Vec<&'static Row> {
-    UPGRADES.iter().chain(FILES).collect()
+/// Returns a row by its name.
+#[track_caller]
+pub(crate) fn named(name: &str) -> &'static Row {
+    UPGRADES.iter().chain(FILES).chain(settings::ROWS).find(|row| row.name == name).expect("a row of this name")
 }
 
-/// Returns the changes of Patroni's dynamic configuration, roles and passwords, in the order in which they must run.
-pub(crate) fn settings() -> Vec<&'static Row> {
-    settings::ROWS.iter().collect()
-}
+/// The upgrades. A new program and a changed unit need the same restart, so they share it.
+pub(crate) const VERSIONS: &[Step] =
+    &[&["haproxy 2.6 → 3.0", "haproxy.service: LimitNOFILE"], &["keepalived 2.2 → 2.3", "patroni 4.1.4 → 4.1.6"]];
 
-/// Returns a reload after `diff` has shown an edit, and a rolling restart of PostgreSQL with a switchover.
-pub(crate) fn sample() -> Vec<&'static Row> {
-    let row = |name| FILES.iter().chain(settings::ROWS).find(|row| row.name == name).expect("a row of this name");
-    ["haproxy.cfg: edited by hand", "parameter: postmaster (shared_buffers)"].map(row).into()
+/// The changes that restart no PostgreSQL server.
+pub(crate) const FILES_AND_SETTINGS: &[Step] = &[
+    &[
+        "etcd: INITIAL_* by hand",
+        "patroni.service: a comment",
+        "haproxy.cfg: timeout_client",
+        "keepalived.conf: garp refresh",
+        "dynamic: loop_wait, lag",
+        "parameter: sighup (work_mem)",
+        "a new role and database",
+    ],
+    &[
+        "patroni.yml: a tag",
+        "etcd: a runtime key",
+        "keepalived.service: a limit",
+        "an operator's own DCS key",
+        "a parameter is taken out",
+        "a role's parameter that the inventory names no more",
+        "an application's password",
+    ],
+    &["pg_hba: a line", "Patroni's own passwords", "keepalived.conf: adverts"],
+    &["patroni.service: a variable"],
+];
+
+/// The restarts of PostgreSQL that take back what [`super::normalized::run`] has set.
+pub(crate) const LOWERED_PARAMETERS: &[Step] =
+    &[&["a parameter that needs a start is set no more"], &["max_connections lowered"]];
+
+/// A reload after `diff` has shown an edit, and a rolling restart of PostgreSQL with a switchover.
+pub(crate) const SAMPLE: &[Step] = &[&["haproxy.cfg: edited by hand"], &["parameter: postmaster (shared_buffers)"]];
+
+#[test]
+fn each_row_is_in_one_step() {
+    let mut used = [VERSIONS, FILES_AND_SETTINGS, LOWERED_PARAMETERS, SAMPLE].concat().concat();
+    let mut rows: Vec<&str> = UPGRADES.iter().chain(FILES).chain(settings::ROWS).map(|row| row.name).collect();
+    used.sort_unstable();
+    rows.sort_unstable();
+    assert_eq!(used, rows);
 }

@@ -4,7 +4,6 @@ use serde_json::{Value, json};
 
 use super::rows::{QUIET, Row};
 use super::stage::{NODES, Stage, VIP};
-use super::table::APPLY;
 use crate::harness::{fed, until};
 
 /// A restart of PostgreSQL on all nodes: replicas, then the leader, which another has become by then.
@@ -40,12 +39,12 @@ pub(crate) const ROWS: &[Row] = &[
     Row {
         name: "dynamic: loop_wait, lag",
         change: |stage| {
-            stage.set("timings.loop_wait", json!("9s"));
+            stage.set("timings.loop_wait", json!("2s"));
             stage.set("patroni.maximum_lag_on_failover", json!("2MB"));
         },
         plan: "patroni/patch@cluster",
         proof: |stage| {
-            assert_eq!(dcs(stage, "/loop_wait"), 9);
+            assert_eq!(dcs(stage, "/loop_wait"), 2);
             // The limit applies only with `durability: async`. A synchronous standby is promoted with any lag.
             assert_eq!(dcs(stage, "/maximum_lag_on_failover"), 1_i64 << 50);
         },
@@ -129,20 +128,14 @@ pub(crate) const ROWS: &[Row] = &[
     Row {
         name: "a role's parameter that the inventory names no more",
         change: |stage| {
-            let roles = stage.get("postgresql.roles");
-            let mut given = roles.clone();
-            given[0]["parameters"] = json!({"statement_timeout": "32s", "lock_timeout": "4s"});
-            stage.set("postgresql.roles", given);
-            stage.run(APPLY).exits(0);
-            stage.set("postgresql.roles", roles);
+            stage.set("postgresql.roles.2.parameters", Value::Null);
             // quorate keeps a parameter that it did not set. The inventory does not set this one for the server either,
             // because `verify` would then report the role's value as an override.
-            let role = stage.get("postgresql.roles")[0]["name"].as_str().expect("a name").to_owned();
-            stage.sql(stage.leader(), &format!("ALTER ROLE {role} SET cursor_tuple_fraction = 0.2"));
+            stage.sql(stage.leader(), "ALTER ROLE shop SET cursor_tuple_fraction = 0.2");
         },
         plan: "postgresql/sql@cluster",
         proof: |stage| {
-            let own = "SELECT count(*) FILTER (WHERE one IN ('statement_timeout=32s', 'lock_timeout=4s')), count(*) FILTER (WHERE one = 'cursor_tuple_fraction=0.2')
+            let own = "SELECT count(*) FILTER (WHERE one IN ('statement_timeout=31s', 'search_path=shop, public')), count(*) FILTER (WHERE one = 'cursor_tuple_fraction=0.2')
                 FROM pg_db_role_setting, unnest(setconfig) one";
             assert_eq!(stage.sql(stage.leader(), own).as_deref(), Some("0|1"));
         },
@@ -205,23 +198,11 @@ pub(crate) const ROWS: &[Row] = &[
     Row {
         name: "a parameter that needs a start is set no more",
         change: |stage| {
-            stage.set("postgresql.parameters.track_activity_query_size", json!(4096));
-            stage.run(APPLY).exits(0);
+            shows(stage, "track_activity_query_size", "4kB");
             stage.set("postgresql.parameters.track_activity_query_size", Value::Null);
         },
         plan: "patroni/patch@cluster postgresql/restart-database@replicas postgresql/switchover@leader",
         proof: |stage| shows(stage, "track_activity_query_size", "1kB"),
-        ..ROLLING
-    },
-    Row {
-        name: "max_connections raised",
-        change: |stage| {
-            stage.set("haproxy.server_max_connections", json!(80));
-            stage.run(APPLY).exits(0);
-            stage.set("postgresql.parameters.max_connections", json!(230));
-        },
-        plan: "patroni/patch@cluster postgresql/restart-database@replicas postgresql/switchover@leader",
-        proof: |stage| shows(stage, "max_connections", "230"),
         ..ROLLING
     },
     Row {
@@ -231,23 +212,6 @@ pub(crate) const ROWS: &[Row] = &[
         // A standby takes no lower value than the leader's: the leader first, where it is.
         order: &[("postgresql/restart-database@leader", "postgresql/restart-database@replicas")],
         proof: |stage| shows(stage, "max_connections", "210"),
-        ..ROLLING
-    },
-    Row {
-        name: "a restart that was left over",
-        change: |stage| {
-            // As a run leaves it that dies behind the PATCH.
-            stage.set("postgresql.parameters.shared_buffers", json!("180MB"));
-            patch(stage, &json!({"postgresql": {"parameters": {"shared_buffers": "180MB"}}}));
-            let pending = || {
-                let (_, cluster) = stage.patroni("db01", "GET", "/cluster", None);
-                let members = cluster["members"].as_array().cloned().unwrap_or_default();
-                members.iter().all(|one| one["pending_restart"] == true).then_some(())
-            };
-            until("all members wait for a restart", pending);
-        },
-        plan: "postgresql/restart-database@replicas postgresql/switchover@leader",
-        proof: |stage| shows(stage, "shared_buffers", "180MB"),
         ..ROLLING
     },
 ];

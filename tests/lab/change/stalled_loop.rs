@@ -1,4 +1,6 @@
 //! Changes while Patroni's HA loop is blocked. Its REST API keeps responding then, with values that the loop has not applied yet.
+//!
+//! These cases confirm that behavior of the real Patroni. `tests/apply/stalled_loop.rs` has the longer stalls and the timeouts.
 
 use serde_json::json;
 
@@ -32,21 +34,11 @@ fn block_loops_until(stage: &Stage, nodes: &[&str], file: &str, seconds: u32) {
 /// PostgreSQL keeps running during a restart of Patroni, although the loop enters maintenance mode late.
 fn restart(stage: &mut Stage) {
     let started = stage.everywhere("SELECT pg_postmaster_start_time()");
+    lengthen_the_lease(stage);
     stage.template("patroni/patroni.service", "[Install]\n", "[Service]\nEnvironment=LAB=1\n[Install]\n");
-    block_loops_until(stage, &NODES, PAUSE_MARKER, 40);
+    block_loops_until(stage, &NODES, PAUSE_MARKER, 20);
     stage.run(APPLY).exits(0);
     assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started);
-}
-
-/// Automatic failover is enabled again if a loop does not enter maintenance mode in time.
-fn failed_pause(stage: &mut Stage) {
-    stage.template("patroni/patroni.service", "[Install]\n", "[Service]\nEnvironment=LAB=2\n[Install]\n");
-    block_loops_until(stage, &["db03"], PAUSE_MARKER, 90);
-    let failed = stage.run(APPLY).exits(9);
-    assert!(failed.err.contains("has not confirmed the change of maintenance mode"), "{}", failed.err);
-    let (status, configuration) = stage.patroni("db01", "GET", "/config", None);
-    assert!(status == 200 && configuration.get("pause").is_none(), "{configuration}");
-    stage.run(APPLY).exits(0);
 }
 
 /// A change reaches the next node only after the previous one has loaded it, although the loop handles the reload late and the replicas
@@ -60,9 +52,9 @@ fn reload(stage: &mut Stage) {
     {
         let pid =
             stage.sql(node, "SELECT split_part(pg_read_file('postmaster.pid'), chr(10), 1)").expect("the postmaster");
-        when_written(stage, node, RELOAD_MARKER, &format!("kill -STOP {pid}; sleep 8; kill -CONT {pid}"));
+        when_written(stage, node, RELOAD_MARKER, &format!("kill -STOP {pid}; sleep 6; kill -CONT {pid}"));
     }
-    block_loops_until(stage, &NODES, RELOAD_MARKER, 20);
+    block_loops_until(stage, &NODES, RELOAD_MARKER, 12);
     stage.run(APPLY).exits(0);
     assert_eq!(stage.everywhere("SELECT count(*) FROM pg_hba_file_rules WHERE 'late' = ANY (database)"), ["1"; 3]);
     let mut times = NODES.map(|node| {
@@ -96,7 +88,6 @@ fn interrupt_after_patch(stage: &Stage) {
 /// One `apply` restarts the servers that run with an outdated value, although Patroni reports no pending restart.
 fn unreported_restarts(stage: &mut Stage) {
     const SHOW: &str = "SHOW max_files_per_process";
-    let without = stage.remembered();
     stage.set("postgresql.parameters.max_files_per_process", json!(900));
     interrupt_after_patch(stage);
     assert_eq!(stage.everywhere(SHOW), ["900"; 3]);
@@ -109,22 +100,18 @@ fn unreported_restarts(stage: &mut Stage) {
     let streams =
         || stage.sql(replica, "SELECT status FROM pg_stat_wal_receiver").filter(|status| status == "streaming");
     until("the replica to stream", streams);
-    stage.run(&["verify", "--wait", "20"]).exits(11);
+    assert!(stage.run(&["verify", "--json"]).finding_ids(&["degraded"]).contains(&"postgresql.parameters".to_owned()));
     // The same run changes another parameter that ALTER SYSTEM overrides.
     stage.sql(leader, "ALTER SYSTEM SET work_mem = '3MB'").expect("the setting");
     stage.set("postgresql.parameters.work_mem", json!("9MB"));
     stage.run(APPLY).exits(0);
     assert_eq!(stage.everywhere("SHOW work_mem"), ["9MB"; 3]);
     assert_eq!((stage.everywhere(SHOW).join(" ").as_str(), stage.leader()), ("900 900 900", leader));
-
-    stage.restore(without);
-    interrupt_after_patch(stage);
-    assert_eq!(stage.everywhere(SHOW), ["1000"; 3]);
     assert_eq!(Plan::of(stage).ids, Vec::<String>::new());
 }
 
 /// Makes the leader lock and the members' keys outlast a blocked loop.
-pub(crate) fn with_long_lease(stage: &mut Stage) {
+fn lengthen_the_lease(stage: &mut Stage) {
     stage.set("timings.ttl", json!("180s"));
     stage.run(APPLY).exits(0);
 }
@@ -141,14 +128,10 @@ pub(crate) fn late_pause(stage: &mut Stage) {
     interrupts(stage, 0, restart);
 }
 
-pub(crate) fn missed_pause(stage: &mut Stage) {
-    interrupts(stage, 0, failed_pause);
-}
-
 pub(crate) fn late_reload(stage: &mut Stage) {
     interrupts(stage, 0, reload);
 }
 
 pub(crate) fn late_pending_restart(stage: &mut Stage) {
-    interrupts(stage, 2, unreported_restarts);
+    interrupts(stage, 1, unreported_restarts);
 }

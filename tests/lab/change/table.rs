@@ -1,50 +1,55 @@
-//! Applies each row of the table of changes, and compares what happened with the plan and with the row.
+//! Applies the rows of the table of changes, and compares what happened with the plan and with the rows.
 
 use std::collections::BTreeSet;
 
 use super::actions::{Applied, Plan, Roles};
 use super::processes::Processes;
-use super::rows::Row;
+use super::rows::{self, Row};
 use super::scenario::selected;
 use super::stage::Stage;
 
 /// Verbs that only bring files to a host, whatever is done with them after; what they lead to is what a row expects.
 const CARRYING: [&str; 2] = ["/prepare", "/write"];
 
-/// Applies rows in turn. Each starts from the state that the previous one has left.
-pub(crate) fn run(stage: &mut Stage, rows: &[&Row]) {
-    for row in selected(rows, |row| row.name) {
-        eprintln!("--- {}", row.name);
-        apply(stage, row);
+/// The names of the rows that one `apply` performs together. No row of a step may restart a service that another one only reloads.
+pub(crate) type Step = &'static [&'static str];
+
+/// Applies the steps in turn. Each starts from the state that the previous one has left.
+pub(crate) fn run(stage: &mut Stage, steps: &[Step]) {
+    let steps: Vec<(String, Vec<&Row>)> =
+        steps.iter().map(|names| (names.join(" + "), names.iter().copied().map(rows::named).collect())).collect();
+    for (name, rows) in selected(&steps, |(name, _)| name) {
+        eprintln!("--- {name}");
+        apply(stage, rows);
     }
+    stage.run(&["diff", "--exit-code"]).exits(0);
 }
 
-fn apply(stage: &mut Stage, row: &Row) {
+fn apply(stage: &mut Stage, rows: &[&Row]) {
+    let of_all = |field: fn(&Row) -> &'static str| rows.iter().copied().map(field).collect::<Vec<_>>().join(" ");
     let writer = stage.writer();
-    (row.change)(stage);
+    for row in rows {
+        (row.change)(stage);
+    }
     let roles = Roles::of(stage);
     let (before, holder) = (Processes::of(stage), stage.holder());
     let begin = writer.good();
 
-    let pending = stage.run(&["plan", "--json", "--exit-code"]);
-    assert_eq!(pending.code, if row.plan.is_empty() { 0 } else { 3 }, "plan:\n{}{}", pending.out, pending.err);
-    let plan = Plan::read(&pending);
-    let significant: BTreeSet<_> =
-        plan.ids.iter().filter(|id| !CARRYING.iter().any(|verb| id.ends_with(verb))).cloned().collect();
-    let said: Vec<&str> = row.plan.split_whitespace().filter(|word| !word.contains("/write@")).collect();
-    assert_eq!(significant, roles.ids(&said.join(" ")), "what plan said:\n{}", plan.text);
-    let written = row.plan.split_whitespace().filter(|word| word.contains("/write@")).collect::<Vec<_>>().join(" ");
-    for id in roles.ids(&written) {
-        assert!(plan.ids.contains(&id), "the plan lacks {id}:\n{}", plan.text);
-    }
+    let plan = Plan::read(&stage.run(&["plan", "--json", "--exit-code"]).exits(3));
+    let significant = |ids: BTreeSet<String>| -> BTreeSet<String> {
+        ids.into_iter().filter(|id| !CARRYING.iter().any(|verb| id.ends_with(verb))).collect()
+    };
+    let set = |ids: &[String]| ids.iter().cloned().collect::<BTreeSet<_>>();
+    let (planned, expected) = (set(&plan.ids), roles.ids(&of_all(|row| row.plan)));
+    assert!(planned.is_superset(&expected), "the plan lacks some of {expected:?}:\n{}", plan.text);
+    assert_eq!(significant(planned.clone()), significant(expected), "what plan said:\n{}", plan.text);
 
     let applied = stage.run(&[APPLY, &["--json"]].concat()).exits(0);
     let events = Applied::read(&applied.out);
-    let set = |ids: &[String]| ids.iter().cloned().collect::<BTreeSet<_>>();
-    assert_eq!(set(&events.done), set(&plan.ids), "apply did not do what plan said:\n{}", applied.out);
+    assert_eq!(set(&events.done), planned, "apply did not do what plan said:\n{}", applied.out);
     assert_eq!(set(&events.started), set(&events.done), "an action was begun and not done:\n{}", applied.out);
-    assert_eq!(events.result["changed"], !plan.ids.is_empty(), "{}", events.result);
-    for (first, second) in row.order {
+    assert_eq!(events.result["changed"], true, "{}", events.result);
+    for (first, second) in rows.iter().flat_map(|row| row.order) {
         assert!(
             events.before(&roles.ids(first), &roles.ids(second)),
             "{first} is not before {second}: {:?}",
@@ -57,15 +62,16 @@ fn apply(stage: &mut Stage, row: &Row) {
     let (restarted, reloaded) = (after.restarted(&before), after.reloaded(&before));
     let moved = stage.holder() != holder;
 
-    stage.run(&["diff", "--exit-code"]).exits(0);
     let again = Plan::of(stage);
     assert!(again.ids.is_empty(), "a second plan is not empty:\n{}", again.text);
-    assert_eq!(restarted, roles.processes(row.restarted), "what restarted");
-    assert_eq!(reloaded, roles.nodes(row.reloaded), "whose HAProxy has other workers");
-    assert!(moved == row.moves_vip, "the VIP moved: {moved}");
-    period.assert_interrupted_at_most(row.outages);
+    assert_eq!(restarted, roles.processes(&of_all(|row| row.restarted)), "what restarted");
+    assert_eq!(reloaded, roles.nodes(&of_all(|row| row.reloaded)), "whose HAProxy has other workers");
+    assert!(moved == rows.iter().any(|row| row.moves_vip), "the VIP moved: {moved}");
+    period.assert_interrupted_at_most(rows.iter().map(|row| row.outages).sum());
 
-    (row.proof)(stage);
+    for row in rows {
+        (row.proof)(stage);
+    }
 }
 
 /// What applies anything that the rows change.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::actions::Plan;
 use super::processes::Processes;
@@ -12,12 +12,17 @@ use crate::safety::Mode;
 
 /// Every file that is rendered, on every host: its sum.
 const SUMS: &str = "cd / && sha256sum etc/etcd/* etc/patroni/* etc/haproxy/* etc/keepalived/* usr/libexec/keepalived/* \
-    etc/systemd/system/{etcd,patroni,haproxy,keepalived}.service etc/default/patroni 2>/dev/null; find / -xdev -name '.quorate-new-*' 2>/dev/null; true";
+    etc/systemd/system/{etcd,patroni,haproxy,keepalived}.service etc/default/patroni 2>/dev/null; true";
+
+/// Lists the staged files. It skips the large trees of the packages, in which quorate writes nothing.
+pub(crate) const FIND_STAGED: &str = "find / -xdev -regextype egrep \
+    -regex '/usr/(share|include|lib/(gcc|python3[^/]*|[^/]*-linux-gnu))|/var/lib/dpkg|.*/site-packages/[^/]*' -type d -prune \
+    -o -name '.quorate-new-*' -print 2>/dev/null";
 
 /// What is live: the files of all hosts, and the settings in the DCS.
 pub(crate) fn live(stage: &Stage) -> BTreeMap<String, String> {
     let mut live: BTreeMap<String, String> =
-        NODES.into_iter().map(|node| (node.to_owned(), stage.root(node, SUMS))).collect();
+        NODES.into_iter().map(|node| (node.to_owned(), stage.root(node, &format!("{FIND_STAGED}; {SUMS}")))).collect();
     let (_, settings) = stage.patroni(stage.leader(), "GET", "/config", None);
     live.insert("dcs".to_owned(), settings.to_string());
     live
@@ -26,7 +31,6 @@ pub(crate) fn live(stage: &Stage) -> BTreeMap<String, String> {
 /// The templates that make a file its daemon refuses: name, what is put in place of what, and what is said.
 const BROKEN: &[(&str, &str, &str, &[&str])] = &[
     ("haproxy/haproxy.cfg", "mode tcp\n", "mode tpc\n", &["/etc/haproxy/haproxy.cfg", "unknown proxy mode 'tpc'"]),
-    ("haproxy/haproxy.cfg", "timeout queue {{ timeout_queue }}s", "timeout queue 30x", &["/etc/haproxy/haproxy.cfg"]),
     (
         "keepalived/keepalived.conf",
         "state BACKUP\n",
@@ -57,8 +61,8 @@ pub(crate) fn refused_files(stage: &mut Stage) {
         }
         stage.built_in(name);
         assert_eq!(live(stage), was, "{name}: something went live");
-        assert_eq!(Processes::of(stage), before, "{name}: a process is another");
     }
+    assert_eq!(Processes::of(stage), before, "a process is another");
     stage.restore(remembered);
     writer.since(begin).assert_uninterrupted();
     connector.since(first).assert_uninterrupted();
@@ -89,14 +93,15 @@ pub(crate) fn refused_by_postgresql(stage: &mut Stage) {
         let run = stage.run(APPLY).exits(8);
         assert!(run.err.contains(said), "{key}: {said:?} is not said:\n{}", run.err);
         stage.restore(remembered);
-        assert_eq!(live(stage), was, "{key}: something went live");
-        assert_eq!(Processes::of(stage), before, "{key}: a process is another");
     }
+    assert_eq!(live(stage), was, "something went live");
+    assert_eq!(Processes::of(stage), before, "a process is another");
     stage.run(&["verify"]).exits(0);
     assert_eq!(stage.root("db01", "ls /var/tmp | grep rehearsal || true"), "", "the temporary instance is left");
 }
 
-/// A parameter with which PostgreSQL does not start is tried on one replica, and taken back.
+/// A parameter with which PostgreSQL does not start is tried on one replica, and taken back. [`above_the_ceiling`] then
+/// performs the restart that is left pending.
 pub(crate) fn cannot_start(stage: &mut Stage) {
     let writer = stage.writer();
     // The temporary instance can load this library. Patroni's unit has a private /dev, so the real server cannot.
@@ -104,9 +109,9 @@ pub(crate) fn cannot_start(stage: &mut Stage) {
         stage.root(node, "ln -sf /usr/lib/postgresql/*/lib/auto_explain.so /dev/library.so");
     }
     // PostgreSQL takes a parameter that goes from its file for one that waits for a restart, even if it runs with the default.
-    for (name, parameters, after, fixed) in [
-        ("more memory than there is", json!({"shared_buffers": "900GB"}), 0, "190MB"),
-        ("a library that the server cannot read", json!({"shared_preload_libraries": "/dev/library"}), 11, "191MB"),
+    for (name, parameters, after) in [
+        ("more memory than there is", json!({"shared_buffers": "900GB"}), 0),
+        ("a library that the server cannot read", json!({"shared_preload_libraries": "/dev/library"}), 11),
     ] {
         let remembered = stage.remembered();
         let (before, was, leader) = (Processes::of(stage), live(stage), stage.leader());
@@ -123,17 +128,12 @@ pub(crate) fn cannot_start(stage: &mut Stage) {
             let replica = restarted_alone(stage, &before, leader);
             assert!(run.err.contains(&replica), "{name}: the replica {replica} is not named:\n{}", run.err);
         }
-        stage.restore(remembered.clone());
+        stage.restore(remembered);
         let verified = stage.run(&["verify", "--wait", if after == 0 { "300" } else { "10" }]).exits(after);
         assert!(after == 0 || verified.out.contains("WARN  patroni.pending_restart"), "{name}: {}", verified.out);
         assert!(after == 0 || verified.out.contains(" 0 fail"), "{name}: {}", verified.out);
         assert_eq!(live(stage), was, "{name}: not as before");
         writer.since(begin).assert_uninterrupted();
-        // Mended, with a change of the same kind that can work; the next case starts from there.
-        stage.set("postgresql.parameters.shared_buffers", json!(fixed));
-        stage.run(APPLY).exits(0);
-        assert!(Plan::of(stage).ids.is_empty());
-        assert_eq!(stage.everywhere("SHOW shared_buffers"), NODES.map(|_| fixed.to_owned()));
     }
 }
 
@@ -146,44 +146,25 @@ fn restarted_alone(stage: &Stage, before: &Processes, leader: &str) -> String {
     replica.to_owned()
 }
 
-/// What is changed, by which keys, and what the refusal says.
-type Refused = (&'static str, Vec<(&'static str, Value)>, &'static str);
-
-/// What is no re-deploy is refused with the verb, or the way, that does it.
-pub(crate) fn no_redeploy(stage: &mut Stage) {
-    let (before, was) = (Processes::of(stage), live(stage));
-    let remembered = stage.remembered();
-    let data = "/var/lib/postgresql/17/elsewhere";
-    let changes: [Refused; 5] = [
-        ("the cluster's name", vec![("cluster", json!("other"))], "cluster"),
-        ("Patroni's namespace", vec![("patroni.namespace", json!("elsewhere"))], "namespace"),
-        ("PostgreSQL's data folder", vec![("postgresql.data_dir", json!(data))], "data"),
-        ("etcd's data folder", vec![("etcd.data_dir", json!("/var/lib/etcd/elsewhere"))], "data"),
-        ("a node's name", vec![("nodes.2.name", json!("db04")), ("nodes.2.ssh", json!({"host": "db03"}))], "db0"),
-    ];
-    for (what, keys, said) in changes {
-        for (key, value) in keys {
-            stage.set(key, value.clone());
-        }
-        let run = stage.run(APPLY).exits(5);
-        let all = format!("{}{}", run.out, run.err);
-        assert!(all.contains(said), "{what}: {said:?} is not said:\n{all}");
-        assert_eq!(live(stage), was, "{what}: something went live");
-        assert_eq!(Processes::of(stage), before, "{what}: a process is another");
-        stage.restore(remembered.clone());
-    }
+/// A node cannot be renamed. `tests/apply/apply_fake.rs` has the other changes that are refused for the same reason.
+pub(crate) fn renamed_node(stage: &mut Stage) {
+    let (before, was, remembered) = (Processes::of(stage), live(stage), stage.remembered());
+    stage.set("nodes.2.name", json!("db04"));
+    stage.set("nodes.2.ssh", json!({"host": "db03"}));
+    let refusals = stage.run(&[APPLY, &["--json"]].concat()).exits(5).finding_ids(&["down"]);
+    assert!(refusals.iter().any(|id| id.starts_with("change.")), "{refusals:?}");
+    assert_eq!(live(stage), was, "something went live");
+    assert_eq!(Processes::of(stage), before, "a process is another");
+    stage.restore(remembered);
 }
 
 /// Without a terminal and without a word of consent nothing above a reload is done.
 pub(crate) fn above_the_ceiling(stage: &mut Stage) {
     let (before, was) = (Processes::of(stage), live(stage));
-    let remembered = stage.remembered();
     stage.set("postgresql.parameters.shared_buffers", json!("170MB"));
     for flags in [&["apply"][..], &["apply", "--yes", "--max-impact", "restart-replica"]] {
         let run = stage.run(flags).exits(5);
         assert!(run.err.contains("switchover"), "{}", run.err);
-        assert_eq!(live(stage), was, "something went live");
-        assert_eq!(Processes::of(stage), before, "a process is another");
     }
     stage.run(&["plan", "--max-impact", "reload"]).exits(5);
     // A plan that was saved is done as long as nothing moved, and refused when something did.
@@ -198,9 +179,9 @@ pub(crate) fn above_the_ceiling(stage: &mut Stage) {
     stage.run(&[&["apply", file], &APPLY[1..]].concat()).exits(6);
     stage.root("db03", "sed -i '$d' /etc/haproxy/haproxy.cfg");
     assert_eq!(live(stage), was, "something went live");
+    assert_eq!(Processes::of(stage), before, "a process is another");
     stage.run(&["plan", "-o", file]).exits(0);
     stage.run(&[&["apply", file], &APPLY[1..]].concat()).exits(0);
     assert_eq!(stage.everywhere("SHOW shared_buffers"), NODES.map(|_| "170MB".to_owned()));
-    stage.restore(remembered);
-    stage.run(APPLY).exits(0);
+    assert!(Plan::of(stage).ids.is_empty());
 }

@@ -14,7 +14,7 @@ fn installation() {
 #[test]
 fn diff_and_rolling_apply() {
     let mut stage = Stage::copy("sample");
-    table::run(&mut stage, &rows::sample());
+    table::run(&mut stage, rows::SAMPLE);
     stage.down();
 }
 

@@ -6,16 +6,16 @@ use crate::change::stage::Stage;
 use crate::change::{applications, client_rules, normalized, rows, stalled_loop, table, truth, values};
 
 #[test]
-fn changed_versions_and_files() {
+fn changed_versions() {
     let mut stage = Stage::copy_of(Base::Older, "table");
-    table::run(&mut stage, &rows::versions_and_files());
+    table::run(&mut stage, rows::VERSIONS);
     stage.down();
 }
 
 #[test]
-fn changed_settings() {
+fn changed_files_and_settings() {
     let mut stage = Stage::copy("settings");
-    table::run(&mut stage, &rows::settings());
+    table::run(&mut stage, rows::FILES_AND_SETTINGS);
     stage.down();
 }
 
@@ -24,15 +24,15 @@ fn invalid_changes() {
     Stage::copy("cannot").play(parts![
         values::refused_files,
         values::refused_by_postgresql,
-        values::no_redeploy,
+        values::renamed_node,
         values::cannot_start,
         values::above_the_ceiling
     ]);
 }
 
 #[test]
-fn drift_and_lost_data() {
-    Stage::copy("truth").play(parts![truth::drift, truth::losses, truth::half_owned]);
+fn drift_rollbacks_and_lost_data() {
+    Stage::copy("truth").play(parts![truth::half_owned, truth::drift, truth::losses]);
 }
 
 #[test]
@@ -63,9 +63,7 @@ fn roles_and_extensions() {
 #[test]
 fn blocked_ha_loop() {
     Stage::copy("late").play(parts![
-        stalled_loop::with_long_lease,
         stalled_loop::late_pause,
-        stalled_loop::missed_pause,
         stalled_loop::late_reload,
         stalled_loop::late_pending_restart
     ]);

@@ -60,6 +60,6 @@ fn ufw() {
 fn unusual_logins() {
     let mut stage = Stage::install(Base::Vacated.copy("odd"), logins::odd);
     logins::sessions(&stage);
-    table::run(&mut stage, &rows::sample());
+    table::run(&mut stage, rows::SAMPLE);
     stage.down();
 }
