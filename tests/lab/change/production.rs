@@ -62,8 +62,10 @@ fn vanish(stage: &mut Stage) {
 
 fn switch_over(stage: &mut Stage) {
     let leader = stage.leader();
-    let refused = stage.run(&["switchover", "--yes"]);
-    assert!(refused.code != 0 && stage.leader() == leader, "{refused:?}");
+    let mut refusals = stage.run(&["switchover", "--yes", "--json"]).exits(5).finding_ids(&["down"]);
+    // The workload's transaction is old enough for a refusal only in some runs.
+    refusals.retain(|id| id != "change.transaction");
+    assert_eq!((refusals, stage.leader()), (vec!["change.lag".to_owned()], leader));
     let done = stage.run(&["switchover", "--yes", "--ignore", "change.lag", "--ignore", "change.transaction"]);
     accepts_only_lag(&done);
     assert_ne!(stage.leader(), leader);

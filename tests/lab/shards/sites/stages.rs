@@ -8,17 +8,19 @@ use crate::past::plain_restore;
 use crate::safety::{Client, Mark, Mode};
 
 pub(super) fn disaster(stage: &mut Stage) {
-    stage.stop_watching();
     let mut faults = Vec::new();
     // The backup timer also archives missing history files, but later, and not over SFTP. This lock makes it skip its work.
     stage.root(OSAKA.leader(stage), "systemd-run --unit=hold-backups flock /var/lib/pgbackrest sleep 900");
-    faults.extend(promotion(stage));
-    OSAKA.sql(stage, "CREATE TABLE promoted AS SELECT 1");
-    if !plain_restore(stage.lab(), OSAKA.leader(stage)).contains_key("lab promoted") {
-        faults.push("a plain restore follows the timeline of the lost site".to_owned());
-    }
-    stage.root(OSAKA.leader(stage), "systemctl stop hold-backups");
-    faults.extend(failover_beside_the_replaced_site(stage));
+    // The replaced site keeps its primary until it is switched off. The writers run throughout.
+    stage.safety().with_two_primaries(|| {
+        faults.extend(promotion(stage));
+        OSAKA.sql(stage, "CREATE TABLE promoted AS SELECT 1");
+        if !plain_restore(stage.lab(), OSAKA.leader(stage)).contains_key("lab promoted") {
+            faults.push("a plain restore follows the timeline of the lost site".to_owned());
+        }
+        stage.root(OSAKA.leader(stage), "systemctl stop hold-backups");
+        faults.extend(failover_beside_the_replaced_site(stage));
+    });
     faults.extend(boot_after_a_new_authority(stage));
     assert!(faults.is_empty(), "{faults:#?}");
 
@@ -38,6 +40,7 @@ fn promotion(stage: &Stage) -> Option<String> {
     TOKYO.run(stage, &["switchover", "--yes"]).exits(11);
     let leader = TOKYO.leader(stage);
     TOKYO.sql(stage, &"INSERT INTO late VALUES (1); SELECT pg_switch_wal();".repeat(40));
+    let archived = stage.writer().since(Mark::default()).figures().acked;
     await_archive(stage, leader);
 
     let stray = TOKYO.sql(stage, "SELECT min(application_name) FROM pg_stat_replication WHERE sync_state = 'async' AND application_name < 'db04'");
@@ -53,6 +56,11 @@ fn promotion(stage: &Stage) -> Option<String> {
     drop_packets(stage, BETWEEN_SITES, TO_TOKYO);
     let promoted = text(&OSAKA.run(stage, &["site", "promote", "--yes", "--other-site-is-off"]).exits(0));
     assert!(promoted.contains("because no leader has recorded it"), "{promoted}");
+    stage.safety().follow(OSAKA.entry());
+    // Only the rows that were acknowledged after the last archived segment may be lost.
+    let kept = format!("SELECT count(*) FROM ledger WHERE id = ANY (ARRAY{archived:?})");
+    assert_eq!(OSAKA.sql(stage, &kept), archived.len().to_string(), "archived rows of the writer are lost");
+    stage.safety().accept_missing_rows(stage.lab());
     let rows = OSAKA.sql(stage, "SELECT count(*) FROM late");
     (rows != "40").then(|| format!("the promoted site has {rows} of 40 archived rows"))
 }
