@@ -122,7 +122,9 @@ impl Content {
 
     /// Returns whether the text has a certificate in PEM format. Source code that mentions the marker has none.
     pub fn has_certificate(&self) -> bool {
-        self.text.lines().any(|line| line.trim_start().starts_with("-----BEGIN CERTIFICATE-----"))
+        const MARKER: &str = "-----BEGIN CERTIFICATE-----";
+        // Most of the text is source code without the marker, and a search is much faster than a loop over its lines.
+        self.text.contains(MARKER) && self.text.lines().any(|line| line.trim_start().starts_with(MARKER))
     }
 }
 

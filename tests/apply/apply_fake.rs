@@ -14,6 +14,7 @@ use quorate::observe::{Event, ObserveError};
 
 use crate::fake;
 use crate::fake::bench::{Bench, Ran};
+use crate::fake::distinct::States;
 use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Fault, Machine, Shared, asks};
 
@@ -106,6 +107,7 @@ fn fails_everywhere(sweep: Sweep, fault: Fault) {
     bench.run(&whole).outcome.unwrap();
     let ids = whole.ids(0);
     assert!(ids.len() > 60, "only {} commands", ids.len());
+    let mut states = States::default();
     for (at, id) in sweep.select(ids.iter().enumerate()) {
         let world = bench.world();
         world.0.lock().unwrap().fault = Some((at, fault));
@@ -131,7 +133,10 @@ fn fails_everywhere(sweep: Sweep, fault: Fault) {
             let untouched = machines(&world).values().all(|machine| *machine == Machine::default());
             assert!(untouched, "{after}: exit code {code} says that nothing was changed");
         }
-        converges(&bench, &world, &after);
+        world.with(|world| world.assert_fault_fired());
+        if states.is_new(&world) {
+            converges(&bench, &world, &after);
+        }
     }
 }
 
@@ -316,6 +321,23 @@ fn a_database_is_not_given_another_place() {
     assert!(findings.iter().all(|finding| !finding.remedy.is_empty()));
     assert_eq!(error.exit_code(), 5);
     assert_eq!(machines(&world), before);
+}
+
+/// A daemon would start on the empty directory, beside its data.
+#[test]
+fn a_data_directory_is_not_moved() {
+    let changes: [fn(&mut quorate::cluster::Cluster); 2] = [
+        |cluster| cluster.postgresql.data_dir = Some("/var/lib/postgresql/17/elsewhere".into()),
+        |cluster| cluster.etcd.data_dir = "/var/lib/etcd/elsewhere".into(),
+    ];
+    for change in changes {
+        let world = Bench::installed();
+        let before = machines(&world);
+        let error = fake::bench::changed(change).run(&world).outcome.unwrap_err();
+        assert_eq!(error.exit_code(), 5);
+        assert!(error.findings().iter().any(|finding| finding.id == "change.refused"), "{error:?}");
+        assert_eq!(machines(&world), before);
+    }
 }
 
 /// Hosts of another cluster are left alone.

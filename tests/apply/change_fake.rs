@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use crate::common;
 use crate::fake::bench::{Bench, Ran};
+use crate::fake::distinct::States;
 use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Fault, Shared, World, asks};
 
@@ -173,7 +174,7 @@ fn commands(unbroken: &Shared) -> Vec<&'static str> {
 }
 
 /// Breaks a run at a command; then, after a while, the same run again.
-fn breaks(bench: &Bench, whole: &BTreeMap<String, String>, at: usize, fault: Fault, wait: f64) {
+fn breaks(bench: &Bench, whole: &BTreeMap<String, String>, states: &mut States, at: usize, fault: Fault, wait: f64) {
     let world = Bench::installed();
     let first = world.with(|world| {
         world.fault = Some((at, fault));
@@ -191,6 +192,9 @@ fn breaks(bench: &Bench, whole: &BTreeMap<String, String>, at: usize, fault: Fau
     }
     world.with(|world| world.pass(wait));
     never_unsafe(&world, &after);
+    if !states.is_new(&world) {
+        return;
+    }
     let again = bench.run(&world);
     let outcome = again.outcome.as_ref().unwrap_or_else(|error| {
         panic!("{after}: {error}: {:?} {:?}", error.detail(), error.findings());
@@ -223,8 +227,9 @@ fn breaks_everywhere(sweep: Sweep, bench: &Bench, fault: Fault, wait: f64) {
         };
         other || !asks(ids[at])
     });
+    let mut states = States::default();
     for at in sweep.select(points) {
-        breaks(bench, &whole, at, fault, wait);
+        breaks(bench, &whole, &mut states, at, fault, wait);
     }
 }
 
@@ -313,6 +318,7 @@ fn breaks_conversions(sweep: Sweep, fault: Fault, wait: f64) {
         let wanted = ends(&whole, "an unbroken conversion");
         let password = bench.secrets.get(&SecretName::Dcs).filter(|_| bench.cluster.tls != Tls::Off);
         assert_eq!(whole.with(|world| world.login.clone()).as_deref(), password.map(Secret::expose));
+        let mut states = States::default();
         for (at, id) in sweep.select_at_most(2, whole.ids(0).into_iter().enumerate().filter(|(_, id)| !asks(id))) {
             let world = Shared::of(start.clone());
             world.with(|world| world.fault = Some((at, fault)));
@@ -321,6 +327,9 @@ fn breaks_conversions(sweep: Sweep, fault: Fault, wait: f64) {
                 world.assert_fault_fired();
                 world.pass(wait);
             });
+            if !states.is_new(&world) {
+                continue;
+            }
             let after = format!("{:?}: {fault:?} at {id}, command {at}", bench.cluster.tls);
             assert_eq!(differences(&wanted, &ends(&world, &after)), Vec::<String>::new(), "{after}");
         }

@@ -11,6 +11,7 @@ use quorate::plan::Operation;
 use crate::common;
 use crate::common::look::name;
 use crate::fake::bench::{Bench, changed};
+use crate::fake::distinct::States;
 use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Fault, Member, Shared, asks};
 
@@ -163,6 +164,7 @@ fn a_node_that_leaves_half_way_leaves_with_the_next_run(sweep: Sweep) {
     let operation = Operation::Remove(names(&["db03"]));
     let whole = Bench::installed();
     bench.operate(&whole, &operation).outcome.unwrap();
+    let mut states = States::default();
     for (at, id) in sweep.select(whole.ids(0).into_iter().enumerate().filter(|(_, id)| !asks(id))) {
         for fault in [Fault::Dead, Fault::LostBefore, Fault::LostAfter] {
             let world = Bench::installed();
@@ -173,6 +175,9 @@ fn a_node_that_leaves_half_way_leaves_with_the_next_run(sweep: Sweep) {
                 world.assert_fault_fired();
                 world.pass(40.0);
             });
+            if !states.is_new(&world) {
+                continue;
+            }
             bench.operate(&world, &operation).outcome.unwrap_or_else(|error| panic!("{after}: {error}"));
             let off = world.machines()[&name("db03")].units.values().all(|unit| !unit.enabled && !unit.runs());
             assert!(off && world.with(|world| world.taken_out == names(&["db03"])), "{after}");
@@ -227,13 +232,14 @@ fn a_node_that_joins_half_way_joins_with_the_next_run(sweep: Sweep) {
     };
     let all = [Fault::Dead, Fault::LostBefore, Fault::LostAfter];
     for (make, faults) in [(new as fn() -> (Bench, Shared), &all[..]), (former, &all[..1])] {
-        let (bench, whole) = make();
+        let (bench, start) = make();
+        let (whole, mut states) = (start.copy(), States::default());
         let before = whole.ids(0).len();
         bench.run(&whole).outcome.unwrap();
         let points = whole.ids(0).into_iter().enumerate().skip(before).filter(|(_, id)| !asks(id));
         for (at, id) in sweep.select_at_most(1, points) {
             for fault in faults.iter().copied() {
-                let (bench, world) = make();
+                let world = start.copy();
                 world.with(|world| world.fault = Some((at, fault)));
                 let code = bench.run(&world).code();
                 let after = format!("{fault:?} at command {at}, {id:?}, exit code {code}");
@@ -241,6 +247,9 @@ fn a_node_that_joins_half_way_joins_with_the_next_run(sweep: Sweep) {
                     world.assert_fault_fired();
                     world.pass(40.0);
                 });
+                if !states.is_new(&world) {
+                    continue;
+                }
                 bench.run(&world).outcome.unwrap_or_else(|error| panic!("{after}: {error}: {:?}", error.findings()));
                 assert!(bench.plan(&world).unwrap().is_empty(), "{after}");
                 let taken = world.with(|world| (world.taken_out.len(), world.violations.clone()));

@@ -10,7 +10,7 @@ use super::jobs::Job;
 use super::lock::Lock;
 use super::undo::{Pause, Undo};
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Clone, PartialEq)]
 pub(crate) struct Live {
     pub(super) owner: String,
     pub(super) group: String,
@@ -18,6 +18,14 @@ pub(crate) struct Live {
     pub(super) bytes: Option<Vec<u8>>,
     pub(super) sum: String,
     pub(super) modified: f64,
+}
+
+/// The checksum stands for the content.
+impl std::fmt::Debug for Live {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { owner, group, mode, bytes, sum, modified } = self;
+        write!(formatter, "{owner}:{group} {mode:o} {:?} {sum} {modified}", bytes.as_ref().map(Vec::len))
+    }
 }
 
 impl Live {

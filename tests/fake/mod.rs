@@ -8,6 +8,7 @@
 mod adoption;
 pub(crate) mod bench;
 mod daemons;
+pub(crate) mod distinct;
 mod extract;
 mod jobs;
 mod lock;

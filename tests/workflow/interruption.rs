@@ -5,6 +5,7 @@ use quorate::workflow::Workflow;
 
 use super::{User, unfinished};
 use crate::fake::bench::Bench;
+use crate::fake::distinct::States;
 use crate::fake::sweep::Sweep;
 use crate::fake::{Fault, Shared, asks, is_adoption_query, is_release_query};
 
@@ -30,7 +31,7 @@ impl<W: Workflow<Error = ApplyError>> Scenario<'_, W> {
         result.map(drop).map_err(|error| (error.exit_code(), format!("{error}: {:?}", error.findings())))
     }
 
-    /// `check` receives the hosts that each interruption has left, and the name of the case. No invariant of the fake hosts may be
+    /// `check` receives each distinct state that the interruptions leave, and the name of the case. No invariant of the fake hosts may be
     /// violated afterwards.
     pub(super) fn interrupt_everywhere(&self, sweep: Sweep, check: impl Fn(&Shared, &str)) {
         let whole = self.hosts.copy();
@@ -49,6 +50,7 @@ impl<W: Workflow<Error = ApplyError>> Scenario<'_, W> {
                 points.extend(faults.map(|fault| (Interruption::Fail(site, number, fault), title.clone())));
             }
         }
+        let mut states = States::default();
         for (interruption, title) in sweep.select_at_most(5, points) {
             let (world, case) = (self.hosts.copy(), format!("{interruption:?} at `{title}`"));
             let user = User::new(&world);
@@ -60,7 +62,9 @@ impl<W: Workflow<Error = ApplyError>> Scenario<'_, W> {
             }
             let _ = user.run(self.bench, &mut (self.command)());
             assert_eq!(user.killed_at.get(), None, "{case}: the boundary was not reached");
-            check(&world, &case);
+            if states.is_new(&world) {
+                check(&world, &case);
+            }
             assert_safe(&world, &case);
         }
     }

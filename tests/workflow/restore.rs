@@ -11,6 +11,7 @@ use serde_json::json;
 
 use super::{User, kill_at_each_stage, unfinished};
 use crate::fake::bench::Bench;
+use crate::fake::distinct::States;
 use crate::fake::sweep::{Sweep, sweep};
 use crate::fake::{Data, Fault, RestoreNode, Shared, asks, task_of};
 
@@ -47,19 +48,24 @@ fn served(world: &Shared, case: &str) -> Data {
 }
 
 /// Interrupts a restore at each of its requests, and then both cancels and repeats it.
-fn interrupt_everywhere(sweep: Sweep, purpose: RestorePurpose, fault: Fault) {
+fn interrupt_everywhere(sweep: Sweep, purpose: RestorePurpose, faults: &[Fault]) {
     let (bench, whole) = (Bench::new(), Bench::installed());
     assert!(restore(&bench, &whole, purpose));
     assert_eq!(served(&whole, "uninterrupted"), Data::Restored);
     let requests = whole.with(|world| world.seen.clone());
     let points: Vec<_> = requests.iter().enumerate().filter(|(_, (_, command))| !asks(command.id)).collect();
     assert!(points.len() > 40, "{}", points.len());
+    let mut states = States::default();
     for (number, (node, command)) in sweep.select(points) {
-        let case = format!("{fault:?} at request {number} on {node}: {}", command.step.english());
-        let world = Bench::installed();
-        world.with(|world| world.fault = Some((number, fault)));
-        restore(&bench, &world, purpose);
-        cancel_and_repeat(&bench, &world, purpose, &case);
+        for fault in faults {
+            let case = format!("{fault:?} at request {number} on {node}: {}", command.step.english());
+            let world = Bench::installed();
+            world.with(|world| world.fault = Some((number, *fault)));
+            restore(&bench, &world, purpose);
+            if states.is_new(&world) {
+                cancel_and_repeat(&bench, &world, purpose, &case);
+            }
+        }
     }
 }
 
@@ -126,19 +132,18 @@ fn a_declined_restore_leaves_no_copy_and_no_record() {
 }
 
 fn a_killed_restore_can_be_repeated_or_canceled(sweep: Sweep) {
-    interrupt_everywhere(sweep, RestorePurpose::Replace, Fault::Dead);
+    interrupt_everywhere(sweep, RestorePurpose::Replace, &[Fault::Dead]);
 }
 sweep!(a_killed_restore_can_be_repeated_or_canceled);
 
 fn a_killed_restore_in_place_can_be_repeated_or_canceled(sweep: Sweep) {
-    interrupt_everywhere(sweep, RestorePurpose::InPlace, Fault::Dead);
+    interrupt_everywhere(sweep, RestorePurpose::InPlace, &[Fault::Dead]);
 }
 sweep!(a_killed_restore_in_place_can_be_repeated_or_canceled);
 
 fn a_restore_survives_a_failure_of_each_request(sweep: Sweep) {
     for purpose in [RestorePurpose::Replace, RestorePurpose::InPlace] {
-        interrupt_everywhere(sweep, purpose, Fault::LostAfter);
-        interrupt_everywhere(sweep, purpose, Fault::Code(1));
+        interrupt_everywhere(sweep, purpose, &[Fault::LostAfter, Fault::Code(1)]);
     }
 }
 sweep!(a_restore_survives_a_failure_of_each_request);
