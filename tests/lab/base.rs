@@ -9,6 +9,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
+use crate::change::backups::with_backups;
 use crate::change::previous::previous_binary;
 use crate::change::stage::Stage;
 use crate::harness::{INVENTORY_FILES, Lab, Run, binary, lock, until, wait_until_healthy};
@@ -41,7 +42,9 @@ pub(crate) fn base_binary() -> Option<PathBuf> {
 pub(crate) enum Base {
     /// The default installation on bare hosts, with the clients' roles, a short `loop_wait` and the package of pgBackRest.
     Current,
-    /// Those hosts after `destroy`. They keep only the packages, so an installation on them is faster.
+    /// That cluster with prepared transactions, and with one backup in the shared directory.
+    Backups,
+    /// The default hosts after `destroy`. They keep only the packages, so an installation on them is faster.
     Vacated,
     /// A cluster with the oldest versions that can be built on those hosts.
     Older,
@@ -77,6 +80,7 @@ impl Base {
             Self::Previous if Self::Current.installer() == previous_binary() => Self::Current.name(),
             Self::Previous => "former",
             Self::Current => "current",
+            Self::Backups => "backups",
             Self::Vacated => "vacated",
             Self::Older => "older",
             Self::Fifteen => "fifteen",
@@ -144,6 +148,11 @@ impl Base {
             Lab::copy(self, name)
         };
         fs::remove_file(lab.folder().join(COMPLETED_BY)).expect("the lab's directory can be written");
+        if matches!(self, Self::Backups | Self::Sites) {
+            // A copy of a lab starts with an empty shared directory.
+            let repository = Lab::directory_of(self).join("shared/.");
+            Run::of(Command::new("cp").arg("-a").arg(repository).arg(lab.folder().join("shared"))).exits(0);
+        }
         lab
     }
 
@@ -204,6 +213,13 @@ impl Base {
                 lab
             }
             Self::Newest => Stage::install(first_hosts(Self::NewestPackages, self, 3), newest::declare).into_lab(),
+            Self::Backups => {
+                let mut stage = Stage::of(Self::Current.copy(self));
+                stage.set("postgresql.parameters.max_prepared_transactions", json!(10));
+                with_backups(&mut stage);
+                stage.run(&["backup", "now"]).exits(0);
+                stage.into_lab()
+            }
             Self::Vacated => {
                 let lab = Self::Current.copy(self);
                 lab.stop_watching();

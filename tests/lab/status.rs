@@ -21,7 +21,7 @@ pub(crate) fn a_colleague_without_secrets_sees_what_is_wrong() {
     let lab = Base::Current.copy("status");
     // With this lease, the cluster has no leader for long enough that several runs of `status` see it.
     let mut settings: Value = serde_yaml::from_str(&std::fs::read_to_string(lab.inventory()).unwrap()).unwrap();
-    settings["timings"]["ttl"] = "90s".into();
+    settings["timings"]["ttl"] = "60s".into();
     std::fs::write(lab.inventory(), settings.to_string()).unwrap();
     lab.verb(&["apply", "--yes"]).exits(0);
     let folder = tempfile::tempdir().expect("a folder");

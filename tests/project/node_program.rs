@@ -42,3 +42,9 @@ fn a_mistake_is_found_in_the_archive_and_left_out() {
 fn a_replica_keeps_its_files_after_a_restore() {
     run("tests.long_rewind");
 }
+
+#[test]
+#[ignore = "takes a minute: `make test-full SHARD=offline`"]
+fn a_restore_to_a_time_replays_no_later_statement() {
+    run("tests.long_recovery_targets");
+}

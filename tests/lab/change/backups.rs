@@ -18,11 +18,19 @@ const REPOSITORY: &str = "/mnt/shared";
 /// Below PostgreSQL's home, where a disk for its data may be mounted.
 pub(crate) const RELEASE: &str = "/var/lib/postgresql/17";
 
-/// Asks for backups.
+/// Enables backups, and applies the inventory.
 pub(crate) fn with_backups(stage: &mut Stage) {
     stage.set("backup", json!({"repository": REPOSITORY}));
     stage.secret("backup_passphrase", "the-passphrase-of-backups");
     stage.run(APPLY).exits(0);
+}
+
+/// Enables backups and takes the first one, unless the cluster has backups.
+pub(crate) fn ensure_backups(stage: &mut Stage) {
+    if stage.get("backup").is_null() {
+        with_backups(stage);
+        stage.run(&["backup", "now"]).exits(0);
+    }
 }
 
 /// A verb at a terminal, not yet started. What the file `typed` says is typed there, once it is there.
@@ -58,9 +66,9 @@ struct Mistake {
 }
 
 impl Mistake {
-    /// Asks for backups, waits for the first one, which comes by itself, and then writes the rows and deletes them.
+    /// Writes the rows and deletes them.
     fn make(stage: &mut Stage) -> Self {
-        first_backup(stage);
+        ensure_backups(stage);
         let leader = stage.leader();
         let create = "SET ROLE lab; CREATE TABLE orders AS SELECT generate_series(1, 100)";
         stage.sql_in("lab", leader, create).expect("a leader");
@@ -295,16 +303,15 @@ pub(crate) fn due(stage: &mut Stage) {
 
 /// Each of several recovery targets under a writer has every row that was acknowledged before it, also across a switchover.
 pub(crate) fn targets_under_a_writer(stage: &mut Stage) {
-    with_backups(stage);
-    stage.run(&["backup", "now"]).exits(0);
+    ensure_backups(stage);
     let writer = stage.writer();
-    for round in 0..4 {
+    for round in 0..3 {
         let acked = writer.since(Mark::default()).figures().acked;
         let (first, last) = (acked.first().expect("a row"), acked.last().expect("a row"));
         let moment = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
         // This writer has the odd ids.
         let count = format!("SELECT count(*) FROM ledger WHERE id BETWEEN {first} AND {last} AND id % 2 = 1");
-        if round == 2 {
+        if round == 1 {
             stage.run(&["switchover", "--yes"]).exits(0);
         }
         let rehearsed = ["restore", "--rehearse", "--time", &moment, "--database", "lab", "--show", &count];

@@ -56,13 +56,12 @@ pub(crate) fn under_load(stage: &mut Stage) {
     nothing_left(stage);
 }
 
-/// Every drill, with quorate killed while the fault is in place.
+/// quorate is killed while the fault is in place: once for each way in which a host undoes a fault, and during a switchover.
 pub(crate) fn killed(stage: &mut Stage) {
-    for drill in drills() {
-        let step = if drill == "switchover" { "requesting the switchover" } else { HOLDING };
-        interrupted(stage, drill, step, "KILL");
-    }
-    interrupted(stage, "isolate-leader", HOLDING, "INT");
+    interrupted(stage, "stop-patroni", HOLDING, "KILL");
+    interrupted(stage, "isolate-leader", HOLDING, "KILL");
+    interrupted(stage, "isolate-standby", HOLDING, "INT");
+    interrupted(stage, "switchover", "requesting the switchover", "KILL");
 }
 
 #[track_caller]

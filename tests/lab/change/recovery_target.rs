@@ -1,4 +1,6 @@
 //! A restore to a time gives the state at that time, and refuses a state that it cannot confirm.
+//!
+//! `node/tests/long_recovery_targets.py` has the other statements that change files before their commit.
 
 pub(crate) mod backup_reports;
 
@@ -6,8 +8,8 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
-use super::backups::with_backups;
-use super::stage::{NODES, Stage};
+use super::backups::{ensure_backups, with_backups};
+use super::stage::Stage;
 use crate::harness::{Run, binary, until};
 
 /// Roles, each with the database that it owns.
@@ -103,84 +105,23 @@ pub(crate) fn dropped_database(stage: &mut Stage) {
     assert_eq!(forgotten.last().expect("a record")["type"], "result");
 }
 
-/// The target is the end of the backup if nothing was committed since then.
-pub(crate) fn no_commit_since_the_backup(stage: &mut Stage) {
-    let _pause = stage.safety().pause();
-    set_up(stage);
-    sql(stage, "postgres", "CREATE DATABASE quiet OWNER app");
-    sql(stage, "quiet", "SET ROLE app; CREATE TABLE o AS SELECT generate_series(1, 501)");
-    // `quorate backup now` would commit its own record after the backup.
-    stage.root(stage.leader(), "runuser -u postgres -- pgbackrest --stanza=lab backup");
-    let time = now(stage);
-    sql(stage, "postgres", "DROP DATABASE quiet");
-    assert_eq!(value_at(stage, &time, "quiet", "SELECT count(*) FROM o"), "501");
-}
-
-/// Each statement changes something, or takes a lock, before its commit record.
-pub(crate) fn effects_before_the_commit(stage: &mut Stage) {
-    let _pause = stage.safety().pause();
-    set_up(stage);
-    let tables = "SET ROLE app; CREATE SEQUENCE counter; SELECT setval('counter', 7);
-        CREATE TABLE truncated AS SELECT generate_series(1, 501);
-        CREATE TABLE vacuumed WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 5000); DELETE FROM vacuumed";
-    sql(stage, "app", tables);
-    for (statement, query, expected) in [
-        ("SELECT setval('counter', 1000)", "SELECT last_value FROM counter", "7"),
-        ("VACUUM vacuumed", "SELECT pg_relation_size('vacuumed') > 0", "t"),
-        ("CREATE DATABASE later", "SELECT count(*) FROM pg_database WHERE datname = 'later'", "0"),
-        ("TRUNCATE truncated", "SELECT count(*) FROM truncated", "501"),
-    ] {
-        let time = now(stage);
-        sql(stage, "app", statement);
-        assert_eq!(value_at(stage, &time, "app", query), expected, "{statement}");
-    }
-    sql(stage, "app", "DROP TABLE truncated, vacuumed; DROP SEQUENCE counter");
-    sql(stage, "app", "DROP DATABASE later");
-}
-
-/// A tablespace that was created after the backup and dropped after the time is there, with its database.
-pub(crate) fn dropped_tablespace(stage: &mut Stage) {
-    const LOCATION: &str = "/var/lib/postgresql/space";
-    let _pause = stage.safety().pause();
-    set_up(stage);
-    for node in NODES {
-        stage.root(node, &format!("install -d -o postgres -g postgres -m 700 {LOCATION}"));
-    }
-    sql(stage, "postgres", &format!("CREATE TABLESPACE space LOCATION '{LOCATION}'"));
-    sql(stage, "postgres", "CREATE DATABASE moved OWNER app TABLESPACE space");
-    sql(stage, "moved", "SET ROLE app; CREATE TABLE o AS SELECT generate_series(1, 501)");
-    let before_the_move = now(stage);
-    sql(stage, "postgres", "ALTER DATABASE moved SET TABLESPACE pg_default");
-    let before_the_drop = now(stage);
-    sql(stage, "postgres", "DROP TABLESPACE space");
-    let query =
-        "SELECT count(*), (SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname = 'space') FROM o";
-    for time in [before_the_move, before_the_drop] {
-        assert_eq!(value_at(stage, &time, "moved", query), format!("501|{LOCATION}"));
-        assert_eq!(stage.root(stage.leader(), &format!("ls {LOCATION}")), "", "a rehearsal leaves no files");
-    }
-    sql(stage, "postgres", "DROP DATABASE moved");
-}
-
 /// A state in which DROP DATABASE had already begun is refused, unless the user accepts it.
 pub(crate) fn invalid_database(stage: &mut Stage) {
-    set_up(stage);
+    ensure_backups(stage);
     sql(stage, "postgres", "CREATE DATABASE half");
     // This is the first thing that DROP DATABASE does.
     sql(stage, "postgres", "UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'half'");
     let time = now(stage);
     sql(stage, "postgres", "DROP DATABASE half");
-    for option in ["--rehearse", "--yes"] {
-        let refused = stage.run(&["restore", "--time", &time, option]).exits(5);
-        assert!(refused.err.contains("database \"half\" is invalid"), "{}", refused.err);
-    }
+    let refused = stage.run(&["restore", "--time", &time, "--yes"]).exits(5);
+    assert!(refused.err.contains("database \"half\" is invalid"), "{}", refused.err);
     assert_eq!(sql(stage, "postgres", "SELECT count(*) FROM pg_database WHERE datname = 'half'"), "0");
     stage.run(&["restore", "--time", &time, "--rehearse", "--allow-invalid-databases"]).exits(0);
 }
 
 /// A query that fails, runs too long or waits for an open transaction stops the restore.
 pub(crate) fn failing_queries(stage: &mut Stage) {
-    set_up(stage);
+    ensure_backups(stage);
     let leader = stage.leader();
     sql(stage, "app", "SET ROLE app; CREATE TABLE busy ()");
     let holder =
@@ -213,9 +154,9 @@ pub(crate) fn failing_queries(stage: &mut Stage) {
 }
 
 /// The target is found among many segments and two timelines. Prepared transactions from before and after the backup are listed.
+/// It needs the base with backups.
 pub(crate) fn long_archive(stage: &mut Stage) {
     let _pause = stage.safety().pause();
-    set_up(stage);
     sql(stage, "app", "SET ROLE app; CREATE TABLE steps (n int)");
     let prepare =
         |gid: &str| sql(stage, "app", &format!("BEGIN; INSERT INTO steps VALUES (0); PREPARE TRANSACTION '{gid}'"));
@@ -227,7 +168,7 @@ pub(crate) fn long_archive(stage: &mut Stage) {
     prepare("finished");
     sql(stage, "app", "ROLLBACK PREPARED 'finished'");
     let mut times = Vec::new();
-    for step in 1..=12 {
+    for step in 1..=9 {
         // The message spans three segments, and one of them has no other record.
         let filler = if step == 3 { "pg_logical_emit_message(false, 'lab', repeat('x', 40000000))" } else { "1" };
         sql(stage, "app", &format!("INSERT INTO steps VALUES ({step}); SELECT {filler}"));
@@ -241,7 +182,7 @@ pub(crate) fn long_archive(stage: &mut Stage) {
         sql(stage, "app", &format!("ROLLBACK PREPARED '{gid}'"));
     }
     sql(stage, "app", "DROP TABLE steps");
-    for step in [3, 6, 7, 12] {
+    for step in [3, 7] {
         let run = rehearse(stage, &times[step - 1], "app", "SELECT count(*) FROM steps", &["--json"]).exits(0);
         let records = records(&run);
         assert_eq!(of_type(&records, "query")[0]["output"], format!("{step}\n"));

@@ -104,7 +104,7 @@ fn without_ssh(stage: &Stage, node: &str, meanwhile: impl FnOnce()) {
     Run::of(&mut stage.in_network_of(node, &["nft", "delete", "table", "inet", "cut"])).exits(0);
 }
 
-/// A restore of about three minutes loses quorate, then SSH, then its own processes. The repository sends the backup only once.
+/// A slow restore loses quorate, then SSH, then its own processes. The repository sends the backup only once.
 pub(crate) fn throttled(stage: &mut Stage) {
     let _pause = stage.safety().pause();
     repository::set_up(stage);
@@ -138,6 +138,7 @@ pub(crate) fn throttled(stage: &mut Stage) {
     stage.root(leader, &format!("systemctl kill -s KILL {JOB_UNIT}"));
     let before_the_crash = throttle.sent();
     assert!(before_the_crash > PAYLOAD_BYTES / 3, "the limit below would not detect a second download");
+    throttle.speed_up();
     let last = stage.run(&restore).exits(0);
     let sent = throttle.sent();
     drop(throttle);

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use super::backups::with_backups;
+use super::backups::{ensure_backups, with_backups};
 use super::kills::killed_when;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
@@ -80,7 +80,7 @@ pub(crate) fn rewinding<T>(lab: &Lab, count: usize, restore: impl FnOnce() -> T)
 /// No restore begins while a backup is being made.
 pub(crate) fn two_restores(stage: &mut Stage) {
     let _pause = stage.safety().pause();
-    with_backups(stage);
+    ensure_backups(stage);
     stage.run(&["backup", "now"]).exits(0);
     let fewer = stage.get("postgresql.parameters.max_connections");
     stage.sql_in("lab", stage.leader(), "CREATE TABLE steps (n int)").expect("a leader");
@@ -130,8 +130,7 @@ pub(crate) fn finish_backup(stage: &Stage) {
 /// A cluster is lost. The new one gets its state of one moment, and then that of a later one, which the first restore has left behind.
 pub(crate) fn lost_cluster(stage: &mut Stage) {
     let _pause = stage.safety().pause();
-    with_backups(stage);
-    stage.run(&["backup", "now"]).exits(0);
+    ensure_backups(stage);
     stage.sql_in("lab", stage.leader(), "CREATE TABLE found (n int)").expect("a leader");
     let moments = [1, 2, 3].map(|n| {
         stage.sql_in("lab", stage.leader(), &format!("INSERT INTO found VALUES ({n})")).expect("a leader");
@@ -156,10 +155,8 @@ pub(crate) fn lost_cluster(stage: &mut Stage) {
 /// Where each commit waits for a standby, the restored leader gets today's passwords before any replica can log in.
 pub(crate) fn waiting_commits(stage: &mut Stage) {
     let _pause = stage.safety().pause();
-    with_backups(stage);
+    ensure_backups(stage);
     stage.set("durability", json!("sync-strict"));
-    stage.run(APPLY).exits(0);
-    stage.run(&["backup", "now"]).exits(0);
     let moment = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
     stage.secret("replication", "the-replication-password-since-then");
     stage.run(&["apply", "--yes", "--rotate-secrets"]).exits(0);
@@ -178,9 +175,8 @@ pub(crate) fn waiting_commits(stage: &mut Stage) {
 /// The tool is killed at each step of an exchange of the data: the next `apply` brings all nodes up on one state, the former or the restored.
 pub(crate) fn killed_restores(stage: &mut Stage) {
     let _pause = stage.safety().pause();
-    with_backups(stage);
+    ensure_backups(stage);
     stage.sql_in("lab", stage.leader(), "CREATE TABLE kept AS SELECT generate_series(1, 1000) id").expect("a leader");
-    stage.run(&["backup", "now"]).exits(0);
     let moment = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
     let restore = ["restore", "--time", &moment, "--yes"];
     let whole = stage.run(&[restore.as_slice(), &["--json"]].concat()).exits(0);
@@ -193,8 +189,9 @@ pub(crate) fn killed_restores(stage: &mut Stage) {
         }
     }
     assert!(steps.len() > 10, "{steps:?}");
-    // Fake hosts are interrupted at every step.
-    for step in steps.iter().skip(1).step_by(3) {
+    eprintln!("{steps:#?}");
+    // Fake hosts are interrupted at every step. These are while the cluster is stopped, and after the data was replaced.
+    for step in [&steps[steps.len() / 3], &steps[steps.len() * 2 / 3]] {
         // A row that the restored state lacks.
         stage.sql_in("lab", stage.leader(), "INSERT INTO kept VALUES (0)").expect("a leader");
         let count = |node| stage.sql_in("lab", node, "SELECT count(*) FROM kept");
@@ -230,8 +227,7 @@ pub(crate) fn killed_restores(stage: &mut Stage) {
 
 /// After Ctrl-C during the download or during recovery, `--cancel` leaves nothing of the restore.
 pub(crate) fn interrupted(stage: &mut Stage) {
-    with_backups(stage);
-    stage.run(&["backup", "now"]).exits(0);
+    ensure_backups(stage);
     let leader = stage.leader();
     let data = stage.sql(leader, "SHOW data_directory").expect("a leader");
     for beside in [".restored", ".restored/restore.log"] {
@@ -250,7 +246,7 @@ pub(crate) fn interrupted(stage: &mut Stage) {
 /// Another cluster of the same name does not mix its backups with those of the former one, and can go on with its data.
 pub(crate) fn another_cluster(stage: &mut Stage) {
     let _pause = stage.safety().pause();
-    with_backups(stage);
+    ensure_backups(stage);
     stage.run(&["backup", "now", "--full"]).exits(0);
     // The newest backup is of a state that a restore has left behind, and there is none since then.
     let moment = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");

@@ -37,6 +37,11 @@ impl Stage {
         Self::copy_of(Base::Current, name)
     }
 
+    /// Boots a copy of the default cluster with backups.
+    pub(crate) fn copy_with_backups(name: &str) -> Self {
+        Self::copy_of(Base::Backups, name)
+    }
+
     /// Boots a copy of a base that has a cluster.
     pub(crate) fn copy_of(base: Base, name: &str) -> Self {
         Self::of(base.copy(name))

@@ -88,8 +88,6 @@ pub(crate) fn replicas(stage: &mut Stage) {
     others().for_each(|node| drop(stage.root(node, "systemctl start patroni")));
     answered("replica", "an answer of a replica");
     stage.wait_until_healthy();
-    stage.set("haproxy.replica_fallback", Value::Null);
-    stage.run(APPLY).exits(0);
 }
 
 /// A standby that is cut off stalls writes for seconds, not for a minute. Members of etcd find each other late after that.

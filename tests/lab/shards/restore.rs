@@ -20,10 +20,7 @@ fn restore_jobs() {
 
 #[test]
 fn recovery_targets() {
-    Stage::copy("target").play(parts![
-        recovery_target::no_commit_since_the_backup,
-        recovery_target::effects_before_the_commit,
-        recovery_target::dropped_tablespace,
+    Stage::copy_with_backups("target").play(parts![
         recovery_target::invalid_database,
         recovery_target::failing_queries,
         recovery_target::long_archive,
@@ -33,7 +30,7 @@ fn recovery_targets() {
 
 #[test]
 fn damaged_wal_and_pooled_clients() {
-    Stage::copy("damaged-wal").play(parts![damaged_wal::truncated_segment, pooled::idle_client]);
+    Stage::copy_with_backups("damaged-wal").play(parts![damaged_wal::truncated_segment, pooled::idle_client]);
 }
 
 #[test]
@@ -43,17 +40,17 @@ fn database_with_a_past() {
 
 #[test]
 fn undo() {
-    Stage::copy("mistake").play(parts![backups::a_mistake, restores::interrupted, restores::two_restores]);
+    Stage::copy_with_backups("mistake").play(parts![backups::a_mistake, restores::interrupted, restores::two_restores]);
 }
 
 #[test]
 fn killed_restores() {
-    Stage::copy("restores").play(parts![restores::killed_restores]);
+    Stage::copy_with_backups("restores").play(parts![restores::killed_restores]);
 }
 
 #[test]
 fn under_a_writer_and_into_a_new_cluster() {
-    Stage::copy("points").play(parts![
+    Stage::copy_with_backups("points").play(parts![
         backups::targets_under_a_writer,
         restores::waiting_commits,
         restores::another_cluster
@@ -62,7 +59,7 @@ fn under_a_writer_and_into_a_new_cluster() {
 
 #[test]
 fn lost_cluster() {
-    Stage::copy("lost").play(parts![restores::lost_cluster]);
+    Stage::copy_with_backups("lost").play(parts![restores::lost_cluster]);
 }
 
 #[test]

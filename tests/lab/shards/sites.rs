@@ -144,9 +144,6 @@ pub(super) fn install_on(lab: Lab, change: fn(&mut Stage)) -> Stage {
 /// Boots a copy of both sites. The writers connect to [`TOKYO`], which is active.
 pub(crate) fn copy(name: &str) -> Stage {
     let lab = Base::Sites.stopped_copy(name);
-    // A copy of a lab starts with an empty shared directory.
-    let repository = Lab::directory_of(Base::Sites).join("shared/.");
-    Run::of(Command::new("cp").arg("-a").arg(repository).arg(lab.folder().join("shared"))).exits(0);
     lab.boot();
     let mut stage = Stage::for_clients(lab);
     Past::declare(&mut stage);

@@ -52,18 +52,32 @@ pub(crate) fn set_up(stage: &mut Stage) {
 }
 
 /// Limits the rate at which the repository sends data, until it is dropped.
-pub(crate) struct Throttle<'a>(&'a Stage);
+pub(crate) struct Throttle<'a>(&'a Stage, u32);
 
 impl<'a> Throttle<'a> {
+    /// The rate while the test only waits for the download. It still leaves time to show progress.
+    const FAST_KILOBYTES_PER_SECOND: u32 = 2000;
+
     pub(crate) fn start(stage: &'a Stage, kilobytes_per_second: u32) -> Self {
+        let throttle = Self(stage, kilobytes_per_second);
+        throttle.set_rate(kilobytes_per_second);
+        throttle
+    }
+
+    fn set_rate(&self, kilobytes_per_second: u32) {
         // Acknowledgments of uploads are small, and are neither limited nor counted.
         let rules = format!(
-            "table inet downloads {{ counter sent {{ }}; chain out {{ type filter hook postrouting priority 0; \
-             tcp sport 2022 meta length > 1000 limit rate over {kilobytes_per_second} kbytes/second drop; \
-             tcp sport 2022 meta length > 1000 counter name sent; }}; }}"
+            "table inet downloads {{ counter sent {{ }}; chain out {{ type filter hook postrouting priority 0; }}; }}
+            flush chain inet downloads out
+            add rule inet downloads out tcp sport 2022 meta length > 1000 limit rate over {kilobytes_per_second} kbytes/second drop
+            add rule inet downloads out tcp sport 2022 meta length > 1000 counter name sent"
         );
-        fed(&mut stage.in_network_of(SERVER, &["nft", "-f", "-"]), &rules).exits(0);
-        Self(stage)
+        fed(&mut self.0.in_network_of(SERVER, &["nft", "-f", "-"]), &rules).exits(0);
+    }
+
+    /// Lets the download run faster until the next wait has ended.
+    pub(crate) fn speed_up(&self) {
+        self.set_rate(Self::FAST_KILOBYTES_PER_SECOND);
     }
 
     /// Returns the number of bytes that the repository has sent.
@@ -78,7 +92,9 @@ impl<'a> Throttle<'a> {
     #[track_caller]
     pub(crate) fn wait_for_more(&self, bytes: u64) {
         let goal = self.sent() + bytes;
+        self.speed_up();
         until("the download continues", || (self.sent() >= goal).then_some(()));
+        self.set_rate(self.1);
     }
 }
 

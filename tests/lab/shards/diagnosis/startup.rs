@@ -13,6 +13,7 @@ const STARTED: &str = "SELECT pg_postmaster_start_time()";
 #[test]
 fn the_next_event() {
     Stage::copy("next-event").play(parts![
+        busy_host,
         base_file,
         stopped_standby,
         edited_files,
@@ -226,4 +227,21 @@ fn tablespace(stage: &mut Stage) {
     stage.root(other, &format!("test -e {DATA}/global/pg_control && {CREATE}"));
     stage.wait_until_healthy();
     stage.sql(leader, "DROP TABLESPACE space").expect("the tablespace is empty");
+}
+
+/// A program that a health check starts takes longer than a daemon may take to respond. Only a program that hangs is a finding.
+fn busy_host(stage: &mut Stage) {
+    const WRAPPER: &str = "/usr/local/bin/locale";
+    let delay = |stage: &Stage, seconds: u32| {
+        let script = format!(
+            "printf '#!/bin/sh\\nsleep {seconds} >&- 2>&-; exec /usr/bin/locale $*\\n' >{WRAPPER}; chmod 755 {WRAPPER}"
+        );
+        stage.root("db02", &script);
+    };
+    delay(stage, 10);
+    stage.set("haproxy.timeout_client", json!("24min"));
+    stage.run(APPLY).exits(0);
+    delay(stage, 60);
+    warns(stage, &["host.startup", "no response within"]);
+    stage.root("db02", &format!("rm {WRAPPER}"));
 }

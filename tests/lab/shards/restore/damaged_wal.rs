@@ -1,6 +1,6 @@
 //! A recovery that ends at a damaged WAL file has failed. `node/tests/long_damaged_wal.py` has the other kinds of damage.
 
-use crate::change::backups::with_backups;
+use crate::change::backups::ensure_backups;
 use crate::change::stage::Stage;
 
 const COUNT: &str = "SELECT count(*) FROM batches";
@@ -21,9 +21,8 @@ fn rehearsal_warning(stage: &Stage) -> Option<String> {
 /// The second of three batches of rows is in a segment whose file is cut in half.
 pub(super) fn truncated_segment(stage: &mut Stage) {
     let _pause = stage.safety().pause();
-    with_backups(stage);
+    ensure_backups(stage);
     sql(stage, "SET ROLE lab; CREATE TABLE batches (n int)");
-    stage.run(&["backup", "now"]).exits(0);
     let [(early, _), _, (_, damaged), _] = [0, 2000, 2000, 2000].map(|rows| {
         sql(stage, &format!("INSERT INTO batches SELECT generate_series(1, {rows})"));
         let time = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
