@@ -138,7 +138,7 @@ const DRIFT: &[&[Fault]] = &[
         Fault {
             name: "a file of PostgreSQL's is edited",
             happen: |stage| {
-                let node = stage.leader();
+                let node = other_replica(stage);
                 stage.root(node, &format!("echo \"work_mem = '5MB'\" >>{DATA}/postgresql.conf"));
                 sql(stage, node, &["SELECT pg_reload_conf()"]);
             },
@@ -155,14 +155,14 @@ const DRIFT: &[&[Fault]] = &[
             says: ("postgresql.hba", &["host all all 0.0.0.0/0 trust", "which is not in the inventory"]),
             back: Back::Apply,
         },
+    ],
+    &[
         Fault {
             name: "Patroni is stopped on a replica",
             happen: |stage| drop(stage.root(other_replica(stage), "systemctl stop patroni")),
             says: ("units", &["patroni.service is not running (inactive)"]),
             back: Back::Apply,
         },
-    ],
-    &[
         Fault {
             name: "a stranger has the VIP",
             happen: |stage| {
