@@ -19,7 +19,7 @@ from quorate_node.patroni import client as patroni
 from quorate_node.patroni import configuration
 from quorate_node.postgresql import client as postgresql
 
-from .support import PATIENCE, TestCase, http_response
+from .support import PATIENCE, USER, TestCase, http_response
 from .test_examples import EXAMPLES, validate
 
 STAT = b"""# pxname,svname,qcur,scur,slim,status,lastchg,check_status,check_code,addr,check_desc,
@@ -233,6 +233,13 @@ class ProbeTest(TestCase):
         self.assertEqual(probe.collect(request)["programs"], {"ok": {"obstacles": [], "interpreter_links": []}})
         self.program("systemctl", "exec sleep 60")
         self.assertRegex(probe.collect({**request, "program_seconds": 1})["programs"]["error"], "no response within")
+
+    def test_a_program_that_hangs_is_named(self):
+        etcd_program = self.program("etcd", "exec sleep 60")
+        self.program("systemctl", f"echo Id=etcd.service; echo 'ExecStart={{ path={etcd_program} ; }}'; echo User={USER}")
+        request = {**self.request, "seconds": 2, "program_seconds": 8, "programs": {"options": {"etcd": "-v"}, "is_thorough": True}}
+        obstacle = {"kind": "untested_program", "service": "etcd", "error": "no response within 8 s"}
+        self.assertEqual(probe.collect(request)["programs"], {"ok": {"obstacles": [obstacle], "interpreter_links": []}})
 
     def test_a_failing_disk_is_not_left_out(self):
         failure = mock.Mock(side_effect=OSError(errno.EIO, "Input/output error"))

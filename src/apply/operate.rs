@@ -96,7 +96,9 @@ async fn observe_settled(
     events: &Events,
     operation: &Operation,
 ) -> Result<Observation, ApplyError> {
-    let mut observation = observe(context, fleet, events, Extent::Everything).await?;
+    let ends_outage = matches!(operation, Operation::Failover(_) | Operation::Recover(_) | Operation::Resume);
+    let extent = if ends_outage { Extent::Urgent } else { Extent::Everything };
+    let mut observation = observe(context, fleet, events, extent).await?;
     // These operations repair faults that do not clear without intervention.
     let waits = !matches!(
         operation,

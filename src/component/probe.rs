@@ -15,8 +15,8 @@ use crate::protocol::{
 
 /// The default timeout of a single query, in seconds.
 const QUERY_SECONDS: u32 = 3;
-/// The default timeout of a query that starts programs. A busy host needs many times longer for it than an idle one. It must stay
-/// below the timeout of the whole request.
+/// The timeout of each program that a complete check starts. A busy host needs many times longer for it than an idle one. With the
+/// node program's margin of a quarter, it must stay below the timeout of the whole request.
 const PROGRAM_SECONDS: u32 = 20;
 
 /// Returns the queries that `asked` selects, for the node's own services. Those that need a missing secret are left out.
@@ -44,9 +44,15 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
         service: pooler.component().to_string(),
         login_user: (asked.login || (is_full && !asked.only_plan)).then(|| PROBE_ROLE.to_owned()),
     };
+    let program_seconds = match (asked.contents, asked.is_urgent) {
+        // A wait repeats these queries, and needs their answers soon.
+        (false, _) => QUERY_SECONDS,
+        (true, true) => 2 * QUERY_SECONDS,
+        (true, false) => PROGRAM_SECONDS,
+    };
     ProbeRequest {
         seconds: asked.limit.unwrap_or(QUERY_SECONDS),
-        program_seconds: asked.limit.unwrap_or(PROGRAM_SECONDS),
+        program_seconds: asked.limit.unwrap_or(program_seconds),
         etcd: is_voter.then(|| EtcdQuery {
             url: cluster.url(Endpoint::EtcdClient, node),
             socket: Endpoint::ETCD_SOCKET.to_owned(),

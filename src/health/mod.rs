@@ -195,6 +195,8 @@ pub struct Asked<'a> {
     pub programs: bool,
     /// Whether the data that was set aside is listed.
     pub set_aside: bool,
+    /// Whether clients are waiting for the command, so that a slow host must not delay it.
+    pub is_urgent: bool,
     /// Seconds that each single question may take, if that is less than a gate gives.
     pub limit: Option<u32>,
     /// A text to write and read through the entry address. Only a database node does that.

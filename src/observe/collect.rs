@@ -30,6 +30,8 @@ pub enum Extent {
     WithoutWrite,
     /// All findings of a run. It writes a row through the entry address and reads it back, which is the slowest query.
     Everything,
+    /// The same for a command that ends an outage. It does not wait for a host that is slow to run its checks.
+    Urgent,
 }
 
 /// How an observation treats a host that is unsuitable for the cluster, or whose response cannot be parsed.
@@ -67,6 +69,7 @@ pub(crate) async fn observe_with(
         Extent::Plan => Depth::Plan,
         Extent::WithoutWrite => Depth::Contents,
         Extent::Everything => Depth::Everything,
+        Extent::Urgent => Depth::Urgent,
     };
     let look =
         async |context: &RunContext<'_>| observe_hosts(context, fleet, events, depth, Unfit::Refused, offered).await;

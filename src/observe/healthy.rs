@@ -21,6 +21,9 @@ use crate::verify::NO_ANSWER;
 /// The longest time between two complete passes. It limits the delay if a quick check reports a fault that a complete pass would not.
 const COMPLETE_PASS_INTERVAL: Duration = Duration::from_secs(30);
 
+/// The shortest time between two logins to a host. OpenSSH blocks an address whose logins fail more often than this.
+const LOGIN_INTERVAL: Duration = Duration::from_secs(5);
+
 /// The queries that a wait repeats.
 #[derive(Clone, Copy)]
 enum QuickCheck {
@@ -39,7 +42,7 @@ pub async fn wait_until_healthy(
 ) -> Result<Vec<Finding>, ObserveError> {
     let began = Instant::now();
     let fleet = connect(context.cluster.nodes.clone()).await?;
-    let mut wait = Wait { context, connect, fleet, began, limit };
+    let mut wait = Wait { context, connect, fleet, silent: Vec::new(), last_login: began, began, limit };
     let result = Box::pin(wait.run()).await;
     wait.fleet.close().await;
     result
@@ -49,6 +52,9 @@ struct Wait<'a, Connect> {
     context: &'a RunContext<'a>,
     connect: Connect,
     fleet: Fleet,
+    /// The nodes that did not respond to the last queries.
+    silent: Vec<Node>,
+    last_login: Instant,
     began: Instant,
     limit: Duration,
 }
@@ -62,13 +68,14 @@ impl<Connect: AsyncFn(Vec<Node>) -> Result<Fleet, HostError>> Wait<'_, Connect> 
         // The faults of the last pass, if no quick check has shown any of them.
         let mut hidden_faults = BTreeSet::new();
         loop {
+            self.reconnect().await?;
             let pass = Instant::now();
             let (observation, findings) = match self.complete_pass().await {
                 Err(ObserveError::Hosts(errors))
                     if !self.is_over() && !errors.iter().any(HostError::is_unsupported_state) =>
                 {
+                    self.silent.clone_from(&self.context.cluster.nodes);
                     pause_after(pass).await;
-                    self.reconnect(self.context.cluster.nodes.clone()).await?;
                     continue;
                 }
                 result => result?,
@@ -77,7 +84,8 @@ impl<Connect: AsyncFn(Vec<Node>) -> Result<Fleet, HostError>> Wait<'_, Connect> 
             if faults.is_empty() || self.is_over() {
                 return Ok(findings);
             }
-            self.prepare_next_attempt(pass, &findings).await?;
+            self.note_silent_nodes(&findings);
+            pause_after(pass).await;
             if faults != hidden_faults {
                 let were_shown = self.repeat_quick_checks(&observation, &faults).await?;
                 hidden_faults = if were_shown { BTreeSet::new() } else { faults };
@@ -102,6 +110,7 @@ impl<Connect: AsyncFn(Vec<Node>) -> Result<Fleet, HostError>> Wait<'_, Connect> 
         let mut were_shown = false;
         for check in [QuickCheck::Members, QuickCheck::Clients] {
             while !self.is_over() && began.elapsed() < COMPLETE_PASS_INTERVAL {
+                self.reconnect().await?;
                 let attempt = Instant::now();
                 let (probes, scope) = match check {
                     QuickCheck::Members => (probe::ask(self.context, &self.fleet, Depth::Health).await, Scope::Routes),
@@ -112,28 +121,29 @@ impl<Connect: AsyncFn(Vec<Node>) -> Result<Fleet, HostError>> Wait<'_, Connect> 
                     }
                 };
                 let findings = observation.evaluate(self.context, &probes, scope);
+                self.note_silent_nodes(&findings);
                 if fault_ids(&findings).is_disjoint(faults) {
                     break;
                 }
                 were_shown = true;
-                self.prepare_next_attempt(attempt, &findings).await?;
+                pause_after(attempt).await;
             }
         }
         Ok(were_shown)
     }
 
-    /// Pauses, and then logs in again to the hosts that did not respond. They may have been rebooted.
-    async fn prepare_next_attempt(&mut self, attempt: Instant, findings: &[Finding]) -> Result<(), HostError> {
-        pause_after(attempt).await;
+    fn note_silent_nodes(&mut self, findings: &[Finding]) {
         let is_silent = |node: &&Node| {
             findings.iter().any(|finding| finding.id == NO_ANSWER && finding.subject == node.name.as_str())
         };
-        self.reconnect(self.context.cluster.nodes.iter().filter(is_silent).cloned().collect()).await
+        self.silent = self.context.cluster.nodes.iter().filter(is_silent).cloned().collect();
     }
 
-    async fn reconnect(&mut self, nodes: Vec<Node>) -> Result<(), HostError> {
-        if !nodes.is_empty() {
-            self.fleet.replace((self.connect)(nodes).await?).await;
+    /// Logs in again to the hosts that did not respond, because they may have been rebooted. The last pass always gets a new login.
+    async fn reconnect(&mut self) -> Result<(), HostError> {
+        if !self.silent.is_empty() && (self.last_login.elapsed() >= LOGIN_INTERVAL || self.is_over()) {
+            self.last_login = Instant::now();
+            self.fleet.replace((self.connect)(std::mem::take(&mut self.silent)).await?).await;
         }
         Ok(())
     }

@@ -24,6 +24,8 @@ pub(crate) enum Depth {
     Contents,
     /// All that a run asks: the first database node writes a row through the entry address too.
     Everything,
+    /// The same during an outage: a slow host gets less time.
+    Urgent,
     /// The repeated messages in PostgreSQL's log, too. They outlast their cause, so only `verify` asks for them.
     Messages,
 }
@@ -47,9 +49,13 @@ pub(crate) async fn ask_all(context: &RunContext<'_>, fleet: &Fleet, depth: Dept
     let only_plan = depth == Depth::Plan;
     let token = token().filter(|_| depth >= Depth::Everything);
     let logs = if depth == Depth::Messages { OfLogs::Everything } else { OfLogs::Nothing };
-    let token = token.as_deref();
-    ask_each(context, fleet, Asked { logs, units, database, contents, only_plan, network, token, ..Asked::default() })
-        .await
+    let (token, is_urgent) = (token.as_deref(), depth == Depth::Urgent);
+    ask_each(
+        context,
+        fleet,
+        Asked { logs, units, database, contents, only_plan, network, is_urgent, token, ..Asked::default() },
+    )
+    .await
 }
 
 /// As [`Depth::Everything`], without the expensive queries: the scan of each database, and the tests of the programs and of a start.

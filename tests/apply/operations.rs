@@ -396,6 +396,21 @@ fn a_failover_is_refused_while_a_primary_runs_without_patroni() {
 }
 
 #[test]
+fn only_a_command_that_can_wait_gives_a_busy_host_more_time() {
+    let limits = |operation| {
+        let world = Bench::installed();
+        Bench::new().operate(&world, &operation);
+        let requests = world.with(|world| world.seen.clone()).into_iter().filter(|(_, command)| command.id == "probe");
+        let limit = |request: &[u8]| {
+            serde_json::from_slice::<serde_json::Value>(request).unwrap()["probe"]["program_seconds"].as_u64().unwrap()
+        };
+        requests.map(|(_, command)| limit(&command.stdin)).collect::<std::collections::BTreeSet<_>>()
+    };
+    assert_eq!(limits(Operation::Failover(name("db02"))), [6].into());
+    assert_eq!(limits(Operation::Switchover(None)), [3, 20].into());
+}
+
+#[test]
 fn a_timeout_after_an_operation_reports_why_a_replica_cannot_rejoin() {
     let (bench, world) = (Bench::new(), Bench::installed());
     world.with(|world| {

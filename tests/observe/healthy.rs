@@ -78,6 +78,12 @@ fn only_a_host_that_did_not_respond_gets_another_login() {
 }
 
 #[test]
+fn a_host_that_rejects_logins_gets_one_in_five_seconds() {
+    let waited = wait(&Bench::installed(), usize::MAX);
+    assert!(waited.faults.contains(&"host.answers") && waited.logins.len() <= 14, "{:?}", waited.logins);
+}
+
+#[test]
 fn a_fault_that_only_a_complete_pass_finds_is_reported_after_the_others_have_ended() {
     let world = Bench::installed();
     lose_the_leader_lock(&world, 10.0);

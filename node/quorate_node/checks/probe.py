@@ -152,8 +152,8 @@ class Probe:
         return self.request["program_seconds"] if name in PROGRAM_QUERIES else self.seconds
 
     def patience_for(self, name: str) -> int:
-        """Returns the timeout of a whole query."""
-        return max(self.patience, self.seconds_for(name) + 1)
+        """Returns the timeout of a whole query. It outlasts one step, so that the result can name the program that hangs."""
+        return max(self.patience, self.seconds_for(name) * 5 // 4)
 
     def patroni_status(self, client: patroni.Patroni) -> HttpReply:
         """Returns Patroni's status. For a replica that does not stream, it also records what the node does to rejoin."""
@@ -310,7 +310,7 @@ class Probe:
 
             queries["logs"] = lambda: read_logs(logs, self.answer, seconds)
         if (startup := request.get("startup")) and startup["server"] and not startup.get("skips_trial"):
-            guard_seconds = self.patience_for("unusable_guards")
+            guard_seconds = self.seconds_for("unusable_guards")
             queries["unusable_guards"] = lambda: import_module("quorate_node.checks.guards").unusable(guard_seconds)
         if site := request.get("site"):
             queries["site"] = partial(run_check, "patroni.members", site, seconds)

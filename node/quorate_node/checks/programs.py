@@ -200,7 +200,7 @@ def collect(query: ProgramsQuery, seconds: int) -> object:
         links.extend([link] if link else [])
         is_thorough = query["is_thorough"] and not (root and runs_unchanged(root, unit.get("MainPID", "0")))
         try:
-            error = failure(program, query["options"][services[0]], unit, is_thorough, seconds * (2 if query["is_thorough"] else 1))
+            error = failure(program, query["options"][services[0]], unit, is_thorough, seconds)
             if not error:
                 faults.update([fault for name in services for fault in file_faults(name, program, seconds)])
         except OSError as unknown:

@@ -254,7 +254,7 @@ def examine(query: StartupQuery, seconds: int) -> Record:
     if not query["server"] or not paths:
         return {"obstacles": obstacles}
     skips_trial = query.get("skips_trial", False)
-    obstacles += server_obstacles(paths["bin_dir"], paths["data_dir"], SOCKET_DIRECTORY, 2 * seconds, skips_trial=skips_trial)
+    obstacles += server_obstacles(paths["bin_dir"], paths["data_dir"], SOCKET_DIRECTORY, seconds, skips_trial=skips_trial)
     if skips_trial:
         return {"obstacles": obstacles}
     locales = subprocess.run(["locale", "-a"], capture_output=True, encoding="utf-8", errors="replace", timeout=seconds).stdout.split()

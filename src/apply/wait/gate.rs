@@ -165,11 +165,8 @@ impl Check<'_> {
         if faults.is_empty() || self.queries() < Queries::Everything {
             return None;
         }
-        let mut answer = self.attempt(run, None, Queries::Clients).await;
-        for findings in [&mut answer.missing, &mut answer.new] {
-            findings.retain(|finding| faults.contains(&finding.id));
-        }
-        Some(answer).filter(|answer| !answer.new.is_empty())
+        let answer = self.attempt(run, None, Queries::Clients).await;
+        answer.new.iter().any(|finding| faults.contains(&finding.id)).then_some(answer)
     }
 
     /// Returns the changed node if the check concerns no other node, and its own response can suffice.
