@@ -12,7 +12,7 @@ use super::surveys::ask_first;
 use super::{Events, Observation, ObserveError, RunContext, archive_mode, damage, detours, startup};
 use crate::cluster::{Cluster, Facts, NodeName, NodeRole, Standing};
 use crate::component::{self, Desired, DesiredNode, Inputs, postgresql};
-use crate::health::{ClusterState, Finding, Level, Probes, QueryResult, Scope, Unit};
+use crate::health::{Asked, ClusterState, Finding, Level, Probes, QueryResult, Scope, Unit};
 use crate::host::{Command, Fleet, HostError, Output, split_answers};
 use crate::message::{ToMessage, msg};
 use crate::plan::{self, HostView, Hosts, PackageVersions};
@@ -30,8 +30,10 @@ pub enum Extent {
     WithoutWrite,
     /// All findings of a run. It writes a row through the entry address and reads it back, which is the slowest query.
     Everything,
-    /// The same for a command that ends an outage. It does not wait for a host that is slow to run its checks.
+    /// As `Everything`, for a command that ends an outage. It does not wait for a host that is slow to run its checks.
     Urgent,
+    /// As `WithoutWrite`, for such a command.
+    UrgentWithoutWrite,
 }
 
 /// How an observation treats a host that is unsuitable for the cluster, or whose response cannot be parsed.
@@ -67,12 +69,13 @@ pub(crate) async fn observe_with(
 ) -> Result<Observation, ObserveError> {
     let depth = match extent {
         Extent::Plan => Depth::Plan,
-        Extent::WithoutWrite => Depth::Contents,
-        Extent::Everything => Depth::Everything,
-        Extent::Urgent => Depth::Urgent,
+        Extent::WithoutWrite | Extent::UrgentWithoutWrite => Depth::Contents,
+        Extent::Everything | Extent::Urgent => Depth::Everything,
     };
-    let look =
-        async |context: &RunContext<'_>| observe_hosts(context, fleet, events, depth, Unfit::Refused, offered).await;
+    let is_urgent = matches!(extent, Extent::Urgent | Extent::UrgentWithoutWrite);
+    let look = async |context: &RunContext<'_>| {
+        observe_hosts(context, fleet, events, depth, is_urgent, Unfit::Refused, offered).await
+    };
     Box::pin(detours::first_stage(context, fleet.left_out().is_empty(), look)).await
 }
 
@@ -91,7 +94,7 @@ pub(super) async fn verify_hosts(
 ) -> Result<(Observation, Vec<Finding>), ObserveError> {
     let (events, _received) = Events::channel();
     let (observation, _) =
-        observe_hosts(context, fleet, &events, Depth::Messages, Unfit::Skipped, &PackageVersions::new()).await?;
+        observe_hosts(context, fleet, &events, Depth::Messages, false, Unfit::Skipped, &PackageVersions::new()).await?;
     let mut findings = observation.findings(context);
     super::release::accept_pending_changes(context, fleet, &observation, &mut findings).await;
     // Only `verify` reports this: it is no fault of the running cluster, so it must not change the result of `apply`.
@@ -172,11 +175,12 @@ async fn observe_hosts(
     fleet: &Fleet,
     events: &Events,
     depth: Depth,
+    is_urgent: bool,
     unfit: Unfit,
     offered: &PackageVersions,
 ) -> Result<(Observation, Unreachable), ObserveError> {
     let began = Instant::now();
-    let health = async { Ok(probe::ask_all(context, fleet, depth, false).await) };
+    let health = async { Ok(probe::ask_at(context, fleet, depth, Asked { is_urgent, ..Asked::default() }).await) };
     let (inspection, mut probes) = tokio::try_join!(Box::pin(inspect(context, fleet, events, unfit, offered)), health)?;
     let Inspection { mut hosts, mut desired, complete, mut absent, unreadable } = inspection;
     with_units(context.cluster, &mut probes, &hosts);
@@ -185,7 +189,7 @@ async fn observe_hosts(
     if depth >= Depth::Everything {
         probe::write_elsewhere(context, fleet, &mut probes).await;
     }
-    if depth > Depth::Plan {
+    if depth > Depth::Plan && !is_urgent {
         Box::pin(startup::follow_up(context, fleet, &hosts, &desired, &mut probes)).await;
     }
     let mut cluster_state = verify::cluster_state(context.cluster, &probes);

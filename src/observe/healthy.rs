@@ -139,7 +139,7 @@ impl<Connect: AsyncFn(Vec<Node>) -> Result<Fleet, HostError>> Wait<'_, Connect> 
         self.silent = self.context.cluster.nodes.iter().filter(is_silent).cloned().collect();
     }
 
-    /// Logs in again to the hosts that did not respond, because they may have been rebooted. The last pass always gets a new login.
+    /// Logs in again to the hosts that did not respond, because they may have been rebooted.
     async fn reconnect(&mut self) -> Result<(), HostError> {
         if !self.silent.is_empty() && (self.last_login.elapsed() >= LOGIN_INTERVAL || self.is_over()) {
             self.last_login = Instant::now();

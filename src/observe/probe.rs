@@ -24,8 +24,6 @@ pub(crate) enum Depth {
     Contents,
     /// All that a run asks: the first database node writes a row through the entry address too.
     Everything,
-    /// The same during an outage: a slow host gets less time.
-    Urgent,
     /// The repeated messages in PostgreSQL's log, too. They outlast their cause, so only `verify` asks for them.
     Messages,
 }
@@ -44,18 +42,18 @@ pub(crate) async fn ask(context: &RunContext<'_>, fleet: &Fleet, depth: Depth) -
 
 /// As [`ask`], with or without the state of the units. Only the findings of `Scope::Everything` need that state.
 pub(crate) async fn ask_all(context: &RunContext<'_>, fleet: &Fleet, depth: Depth, units: bool) -> Probes {
+    ask_at(context, fleet, depth, Asked { units, ..Asked::default() }).await
+}
+
+/// Runs the queries of a depth. The fields that it does not decide are those of `options`.
+pub(super) async fn ask_at(context: &RunContext<'_>, fleet: &Fleet, depth: Depth, options: Asked<'_>) -> Probes {
     let database = if depth >= Depth::Database { OfDatabase::Everything } else { OfDatabase::Nothing };
     let (contents, network) = (depth >= Depth::Plan, depth >= Depth::Everything);
     let only_plan = depth == Depth::Plan;
     let token = token().filter(|_| depth >= Depth::Everything);
     let logs = if depth == Depth::Messages { OfLogs::Everything } else { OfLogs::Nothing };
-    let (token, is_urgent) = (token.as_deref(), depth == Depth::Urgent);
-    ask_each(
-        context,
-        fleet,
-        Asked { logs, units, database, contents, only_plan, network, is_urgent, token, ..Asked::default() },
-    )
-    .await
+    let token = token.as_deref();
+    ask_each(context, fleet, Asked { logs, database, contents, only_plan, network, token, ..options }).await
 }
 
 /// As [`Depth::Everything`], without the expensive queries: the scan of each database, and the tests of the programs and of a start.

@@ -153,7 +153,7 @@ class Probe:
 
     def patience_for(self, name: str) -> int:
         """Returns the timeout of a whole query. It outlasts one step, so that the result can name the program that hangs."""
-        return max(self.patience, self.seconds_for(name) * 5 // 4)
+        return max(self.patience, self.seconds_for(name) * 5 // 4) if name in PROGRAM_QUERIES else self.patience
 
     def patroni_status(self, client: patroni.Patroni) -> HttpReply:
         """Returns Patroni's status. For a replica that does not stream, it also records what the node does to rejoin."""

@@ -54,8 +54,16 @@ pub(super) struct Site<'a> {
 
 impl<'a> Site<'a> {
     pub(super) async fn observe(session: &Session<'a>, cluster: &'a Cluster) -> Result<Self, ApplyError> {
+        Self::observe_to(Extent::WithoutWrite, session, cluster).await
+    }
+
+    pub(super) async fn observe_to(
+        extent: Extent,
+        session: &Session<'a>,
+        cluster: &'a Cluster,
+    ) -> Result<Self, ApplyError> {
         let (context, fleet) = (RunContext { cluster, ..*session.context()? }, session.fleet.part(cluster));
-        let observation = Rc::new(Box::pin(observe(&context, &fleet, session.events, Extent::WithoutWrite)).await?);
+        let observation = Rc::new(Box::pin(observe(&context, &fleet, session.events, extent)).await?);
         Ok(Self { context, fleet, events: session.events, observation })
     }
 

@@ -10,7 +10,7 @@ use crate::component::checks::site::SYSTEM;
 use crate::health::{Finding, Level, SiteRole, WorkflowKind};
 use crate::message::ToMessage;
 use crate::message::{Message, msg};
-use crate::observe::Observation;
+use crate::observe::{Extent, Observation};
 use crate::plan::admission::Command;
 use crate::plan::site::promotion_refusal;
 use crate::protocol::{ArchiveSearch, ArchivedWal, SiteStep};
@@ -72,7 +72,7 @@ impl PromoteSite {
     }
 
     async fn observe<'a>(&'a self, session: &Session<'a>) -> Result<Site<'a>, ApplyError> {
-        let site = Site::observe(session, &self.site).await?;
+        let site = Site::observe_to(Extent::UrgentWithoutWrite, session, &self.site).await?;
         promotion_refusal(site.sites()?, &self.unreachable(session))
             .map_or(Ok(site), |refusal| Err(task::refuse(refusal)))
     }
@@ -263,7 +263,8 @@ impl Stage<PromoteSite> for ReplayArchive {
         let (remaining, remark) = match &found.wal {
             ArchivedWal::Ahead(end) if promotion.waits => {
                 let remaining = Box::pin(archive::replay(&site, end)).await?;
-                last_commit = Box::pin(Site::observe(session, &promotion.site)).await?.sites()?.own.last_commit;
+                let site = Box::pin(Site::observe_to(Extent::UrgentWithoutWrite, session, &promotion.site)).await?;
+                last_commit = site.sites()?.own.last_commit;
                 (Some(remaining), (remaining > 0).then(|| Remark::Warning(archive::left_behind(remaining))))
             }
             ArchivedWal::Ahead(end) => (Some(end.bytes), None),
