@@ -13,7 +13,7 @@ die() { echo "run-tests: $*" >&2; exit 2; }
 
 case ${1:-} in
 offline) options=(--profile default) ;;
-sweeps) options=(--profile default --run-ignored only) ;;
+sweeps) options=(--profile sweeps --run-ignored only) ;;
 lab | bench | soak)
     ((EUID == 0)) || die "the lab boots systemd containers: run this as root"
     options=(--profile "$1")
