@@ -172,26 +172,19 @@ pub(crate) fn waiting_commits(stage: &mut Stage) {
     stage.wait_until_healthy();
 }
 
-/// The tool is killed at each step of an exchange of the data: the next `apply` brings all nodes up on one state, the former or the restored.
+/// The tool is killed at three steps of an exchange of the data: the next `apply` brings all nodes up on one state, the former or the restored.
 pub(crate) fn killed_restores(stage: &mut Stage) {
     let _pause = stage.safety().pause();
     ensure_backups(stage);
     stage.sql_in("lab", stage.leader(), "CREATE TABLE kept AS SELECT generate_series(1, 1000) id").expect("a leader");
     let moment = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
     let restore = ["restore", "--time", &moment, "--yes"];
-    let whole = stage.run(&[restore.as_slice(), &["--json"]].concat()).exits(0);
-    stage.run(&["restore", "--forget", "--yes"]).exits(0);
-    let mut steps: Vec<String> = Vec::new();
-    for line in whole.out.lines().skip_while(|line| !line.contains(r#""type":"action_started""#)) {
-        let event: Value = serde_json::from_str(line).expect("a record");
-        if let Some(step) = event["step"].as_str().filter(|step| !steps.iter().any(|known| known == step)) {
-            steps.push(step.to_owned());
-        }
-    }
-    assert!(steps.len() > 10, "{steps:?}");
-    eprintln!("{steps:#?}");
-    // Fake hosts are interrupted at every step. These are while the cluster is stopped, and after the data was replaced.
-    for step in [&steps[steps.len() / 3], &steps[steps.len() * 2 / 3]] {
+    // The fake hosts are interrupted at every step. These leave a stopped cluster, an empty DCS, and the restored data in place.
+    for (step, is_restored) in [
+        ("ending recovery of the new data", false),
+        ("deleting Patroni's key `initialize` from etcd", false),
+        ("starting Patroni", true),
+    ] {
         // A row that the restored state lacks.
         stage.sql_in("lab", stage.leader(), "INSERT INTO kept VALUES (0)").expect("a leader");
         let count = |node| stage.sql_in("lab", node, "SELECT count(*) FROM kept");
@@ -200,7 +193,7 @@ pub(crate) fn killed_restores(stage: &mut Stage) {
         killed_when(stage, &restore, |line| {
             exchanging |= line.contains(r#""type":"action_started""#);
             let event: Value = serde_json::from_str(line).unwrap_or_default();
-            exchanging && event["step"] == **step
+            exchanging && event["step"] == step
         });
         // The hosts start what was stopped by themselves. The first backup of a restored state begins within two minutes.
         let began = std::time::Instant::now();
@@ -218,7 +211,7 @@ pub(crate) fn killed_restores(stage: &mut Stage) {
         let found = NODES.map(count);
         eprintln!("killed at `{step}`: {found:?}, {before:?} before; well after {well} s");
         assert!(found.iter().all(|rows| *rows == found[0]), "{step}: {found:?}");
-        assert!(found[0] == before || found[0].as_deref() == Some("1000"), "{step}: {found:?}, {before:?} before");
+        assert_eq!(found[0], if is_restored { Some("1000".to_owned()) } else { before }, "{step}");
         // An `apply` that has nothing to do does not take the lock.
         let forget = || Some(stage.run(&["restore", "--forget", "--yes"])).filter(|run| run.code != 6);
         until("the lock of the dead run is free", forget).exits(0);

@@ -231,10 +231,11 @@ fn tablespace(stage: &mut Stage) {
 
 /// A program that a health check starts takes longer than a daemon may take to respond. Only a program that hangs is a finding.
 fn busy_host(stage: &mut Stage) {
-    const WRAPPER: &str = "/usr/local/bin/locale";
+    const WRAPPER: &str = "/usr/bin/locale";
+    stage.root("db02", &format!("mv {WRAPPER} {WRAPPER}.real"));
     let delay = |stage: &Stage, seconds: u32| {
         let script = format!(
-            "printf '#!/bin/sh\\nsleep {seconds} >&- 2>&-; exec /usr/bin/locale $*\\n' >{WRAPPER}; chmod 755 {WRAPPER}"
+            "printf '#!/bin/sh\\nsleep {seconds} >&- 2>&-; exec {WRAPPER}.real $*\\n' >{WRAPPER}; chmod 755 {WRAPPER}"
         );
         stage.root("db02", &script);
     };
@@ -243,5 +244,5 @@ fn busy_host(stage: &mut Stage) {
     stage.run(APPLY).exits(0);
     delay(stage, 60);
     warns(stage, &["host.startup", "no response within"]);
-    stage.root("db02", &format!("rm {WRAPPER}"));
+    stage.root("db02", &format!("mv {WRAPPER}.real {WRAPPER}"));
 }
