@@ -4,6 +4,7 @@ export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 # An unattended upgrade can hold apt's locks for a long time. quorate abandons a package step after 30 minutes.
 lock_deadline=$(($(date +%s) + 1200))
 dpkg_repaired=
+lists_deleted=
 # apt_get ARGUMENT...: runs apt-get with its output in $log, and waits while another process holds one of apt's locks.
 # shellcheck disable=SC2154 # see above
 apt_get() {
@@ -19,6 +20,11 @@ apt_get() {
             # The host lost power during an installation.
             dpkg_repaired=1
             dpkg --force-confold --configure -a </dev/null >"$log" 2>&1 || return 1
+        elif case " $* " in *' update '*) [ -z "$lists_deleted" ] ;; *) false ;; esac &&
+            grep -q '^E: .* /var/lib/apt/lists/[^/ ]*_' "$log"; then
+            # apt does not sync its package lists, and does not download one again that a power cut has damaged.
+            lists_deleted=1
+            rm -f /var/lib/apt/lists/*_*
         else
             return "$code"
         fi
