@@ -41,14 +41,15 @@ enum Phase {
     ConnectRepository,
     /// Start Patroni on the other nodes.
     StartPatroni(Step),
-    /// Create and update roles and databases, before any service uses a new password.
-    UpdateRoles,
-    /// Reload PgBouncer early if its password has just changed, or before PostgreSQL stops presenting the certificate that it verifies.
-    UpdatePoolerLogin,
-    /// If that change of encryption comes with a restart of PgBouncer or with a new port, update HAProxy early too.
+    /// If PgBouncer's encryption changes with a restart or with a new port, update HAProxy early.
     HaproxyBeforePooler(Step),
-    /// Then update PgBouncer and the firewalls.
+    /// Update PgBouncer before PostgreSQL stops presenting the certificate that it verifies. The firewalls follow an early HAProxy.
     UpdatePoolerEncryption,
+    /// Create and update roles and databases, before any service uses a new password. The old one is rejected from now on, so the
+    /// services that log in follow at once.
+    UpdateRoles,
+    /// Give PgBouncer its new password.
+    UpdatePoolerLogin,
     /// Reset the values of `ALTER SYSTEM` that override the inventory.
     ResetParameters,
     /// Reload Patroni, the leader last, or restart it without PostgreSQL.
@@ -205,7 +206,7 @@ impl Run<'_> {
             ComponentName::PgbouncerRw | ComponentName::PgbouncerRo => {
                 if pooler::updates_login_early(action) {
                     Phase::UpdatePoolerLogin
-                } else if action.rules.contains(&pgbouncer::LOGS_IN[1]) {
+                } else if action.rules.contains(&pgbouncer::SERVER_TLS) {
                     Phase::UpdatePoolerEncryption
                 } else {
                     self.early_port_phase()
@@ -230,8 +231,7 @@ impl Run<'_> {
 
     /// Returns the phase in which PgBouncer and the firewalls follow HAProxy's ports, if those must move early.
     fn early_port_phase(&self) -> Option<Phase> {
-        let encrypts =
-            |action: &Action| action.rules.contains(&pgbouncer::LOGS_IN[1]) && !pooler::updates_login_early(action);
+        let encrypts = |action: &Action| action.rules.contains(&pgbouncer::SERVER_TLS) && pooler::needs_haproxy(action);
         if self.actions.iter().any(encrypts) {
             return Some(Phase::UpdatePoolerEncryption);
         }

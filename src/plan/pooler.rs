@@ -34,17 +34,22 @@ pub(super) fn stops(situation: PlanInputs<'_>) -> Vec<Action> {
     actions
 }
 
-/// Returns whether an action changes how PgBouncer logs in, and need not wait for HAProxy.
-pub(super) fn updates_login_early(action: &Action) -> bool {
-    matches!(action.verb(), Verb::Write | Verb::Reload)
-        && pgbouncer::LOGS_IN.iter().any(|rule| action.rules.contains(rule))
-        && !action.rules.contains(&pgbouncer::UPSTREAM)
+/// Returns whether an action on PgBouncer must wait for the update of HAProxy.
+pub(super) fn needs_haproxy(action: &Action) -> bool {
+    !matches!(action.verb(), Verb::Write | Verb::Reload) || action.rules.contains(&pgbouncer::UPSTREAM)
 }
 
-/// Gives PgBouncer's new password an action of its own if the other changes must wait. PostgreSQL rejects the old password from the
+/// Returns whether an action changes PgBouncer's password, and can directly follow the update of the roles.
+pub(super) fn updates_login_early(action: &Action) -> bool {
+    action.rules.contains(&pgbouncer::PASSWORD)
+        && !action.rules.contains(&pgbouncer::SERVER_TLS)
+        && !needs_haproxy(action)
+}
+
+/// Gives PgBouncer's new password an action of its own if the other changes run at another time. PostgreSQL rejects the old password from the
 /// update of the roles on. PgBouncer notices a new password file without a reload.
 pub(super) fn separate_passwords(actions: &mut Vec<Action>) {
-    let [password, _] = pgbouncer::LOGS_IN;
+    let password = pgbouncer::PASSWORD;
     let mut writes = Vec::new();
     for action in actions.iter_mut().filter(|action| action.rules.contains(&password) && !updates_login_early(action)) {
         let (ActionKind::Reload(change) | ActionKind::Restart(change)) = &mut action.kind else { continue };

@@ -88,15 +88,15 @@ fn working(world: &World) -> BTreeSet<Path> {
     paths.into_iter().filter_map(|(path, works)| works.then_some(path)).collect()
 }
 
-/// Applies all stages of a change. Returns each action, with what worked when it had ended.
+/// Applies all stages of a change. Returns each action, with what worked when it began.
 fn actions(bench: &Bench, world: &Shared) -> Vec<(String, BTreeSet<Path>)> {
     let (events, received) = Events::channel();
     let (received, history) = (Mutex::new(received), Arc::new(Mutex::new(Vec::new())));
-    let done = Arc::clone(&history);
+    let started = Arc::clone(&history);
     let watcher: Watcher = Arc::new(move |world| {
         while let Ok(event) = received.lock().unwrap().try_recv() {
-            if let Event::ActionDone { id, .. } = event {
-                done.lock().unwrap().push((id, working(world)));
+            if let Event::ActionStarted { id } = event {
+                started.lock().unwrap().push((id, working(world)));
             }
         }
     });
@@ -129,12 +129,12 @@ fn check(installed: &World, changes: &[Change]) {
     assert!(bench.plan(&world).unwrap().is_empty(), "{names:?}");
     let (before, after) = (working(installed), world.with(|world| working(world)));
     assert_eq!((before.len(), &after), (36, &before), "{names:?}");
-    for [(previous, works), (next, _)] in actions.array_windows() {
+    for (action, works) in &actions {
         let broken: Vec<&Path> = before.difference(works).collect();
         let repairs =
-            |(_, components): &&Path| components.iter().any(|component| next.contains(&format!("/{component}")));
+            |(_, components): &&Path| components.iter().any(|component| action.contains(&format!("/{component}")));
         let is_tolerated = broken.iter().all(|(_, components)| !components.is_empty()) && broken.iter().any(repairs);
-        assert!(broken.is_empty() || is_tolerated, "{names:?}: after {previous}, {next} runs without {broken:#?}");
+        assert!(broken.is_empty() || is_tolerated, "{names:?}: {action} runs without {broken:#?}");
     }
     assert_eq!(world.with(|world| world.violations.clone()), [""; 0], "{names:?}");
 }
@@ -142,6 +142,11 @@ fn check(installed: &World, changes: &[Change]) {
 #[test]
 fn a_new_password_of_the_pooler_does_not_wait_for_a_new_port() {
     check(&pooled().install().with(|world| world.clone()), &[CHANGES[0], CHANGES[3], CHANGES[8]]);
+}
+
+#[test]
+fn new_passwords_do_not_wait_for_the_end_of_tls() {
+    check(&pooled().install().with(|world| world.clone()), &[CHANGES[0], CHANGES[1], CHANGES[3], CHANGES[13]]);
 }
 
 /// Every second case is a pair, and the others have up to five changes.

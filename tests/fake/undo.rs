@@ -129,7 +129,9 @@ impl World {
         if mode == Mode::Restart {
             machine.due.insert(unit.to_owned(), clock);
         }
+        let mut is_pooler_password = false;
         for [kind, path, target] in things {
+            is_pooler_password |= path.ends_with("/userlist");
             match kind {
                 "date" | "keep" => {
                     let Some(mut file) = machine.staged.remove(path) else { return (1, 0.0) };
@@ -141,7 +143,10 @@ impl World {
                 _ => drop(machine.live.remove(path)),
             }
         }
-        self.passwords_fit(name);
+        // Of two new passwords, PgBouncer's goes live first.
+        if !is_pooler_password {
+            self.passwords_fit(name);
+        }
         if head[2] == "yes" {
             self.machines.get_mut(name).unwrap().daemon_reloaded = clock;
         }

@@ -18,7 +18,7 @@ pub use health::{
     wait_or_terminate,
 };
 pub use releases::judge_package;
-pub use rules::{LOGS_IN, PORTS, UPSTREAM};
+pub use rules::{PASSWORD, PORTS, SERVER_TLS, UPSTREAM};
 
 use crate::cluster::{Cluster, Node, NodeName, Pooler};
 use crate::component::checks::client::{LoginVerdict, Logins};

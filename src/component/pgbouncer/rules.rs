@@ -9,8 +9,10 @@ use crate::message::phrase;
 pub const PORTS: &str = "pgbouncer.ports";
 /// The rule for the ports of HAProxy to which PgBouncer connects.
 pub const UPSTREAM: &str = "pgbouncer.upstream";
-/// The rules for the way in which PgBouncer logs in to PostgreSQL.
-pub const LOGS_IN: [&str; 2] = ["pgbouncer.password", "pgbouncer.server_tls"];
+/// The rule for the password with which PgBouncer logs in to PostgreSQL.
+pub const PASSWORD: &str = "pgbouncer.password";
+/// The rule for the encryption between PgBouncer and PostgreSQL.
+pub const SERVER_TLS: &str = "pgbouncer.server_tls";
 
 const CONFIGURATION: Place = File("/etc/pgbouncer-*/pgbouncer.ini");
 
@@ -56,7 +58,7 @@ pub(super) const RULES: &[Rule] = &[
         Reload,
         noticed(phrase!("pooled clients stay connected; the new TLS settings apply to new connections")),
     ),
-    rule(LOGS_IN[1], CONFIGURATION, &["[pgbouncer] server_tls_"], Reload, NOTHING),
+    rule(SERVER_TLS, CONFIGURATION, &["[pgbouncer] server_tls_"], Reload, NOTHING),
     rule(
         "pgbouncer.configuration",
         CONFIGURATION,
@@ -64,7 +66,7 @@ pub(super) const RULES: &[Rule] = &[
         Reload,
         unnoticed(phrase!("clients are not affected: PgBouncer keeps its connections during a reload")),
     ),
-    rule(LOGS_IN[0], File("/etc/pgbouncer-*/userlist"), &[], Reload, NOTHING),
+    rule(PASSWORD, File("/etc/pgbouncer-*/userlist"), &[], Reload, NOTHING),
     rule(
         "pgbouncer.allow_from",
         File("/etc/pgbouncer-*/hba"),

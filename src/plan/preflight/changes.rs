@@ -360,7 +360,7 @@ fn needed(
         Some(_) if plan.actions.iter().any(reloads_together) => {
             msg!("part of the change must reach all hosts at the same time")
         }
-        Some(_) if node.has_pooler && plan.touches(pgbouncer::LOGS_IN[0]) => {
+        Some(_) if node.has_pooler && plan.touches(pgbouncer::PASSWORD) => {
             msg!("with its old password, its PgBouncer would reject all clients after this change")
         }
         Some(_) if shuts_out && uses_etcd => {
