@@ -18,12 +18,15 @@ fn when_written(stage: &Stage, node: &str, file: &str, script: &str) {
     stage.root(node, &format!("touch /run/blocked && systemd-run --quiet bash -c '{wait}; {script}'"));
 }
 
-/// Blocks the HA loop on each node until `seconds` after `file` has been written there, by suspending the backend that it queries.
+/// Blocks the HA loop on each node until `seconds` after `file` has been written there, or until that Patroni has ended.
+/// It suspends the backend that the loop queries.
 fn block_loops_until(stage: &Stage, nodes: &[&str], file: &str, seconds: u32) {
     for node in nodes {
         let heartbeat = "SELECT pid FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'";
         let pid: u32 = stage.sql(node, heartbeat).and_then(|pid| pid.parse().ok()).expect("Patroni is connected");
-        when_written(stage, node, file, &format!("sleep {seconds}; kill -CONT {pid}"));
+        let patroni = stage.root(node, "systemctl show --value -p MainPID patroni");
+        let wait = format!("timeout {seconds} tail -s 0.1 --pid {patroni} -f /dev/null");
+        when_written(stage, node, file, &format!("{wait}; kill -CONT {pid}"));
         stage.root(node, &format!("kill -STOP {pid}"));
         // This request starts a cycle.
         assert_eq!(stage.patroni(node, "PATCH", "/config", Some(&json!({"unknown": null}))).0, 200);
@@ -35,7 +38,7 @@ fn restart(stage: &mut Stage) {
     let started = stage.everywhere("SELECT pg_postmaster_start_time()");
     lengthen_the_lease(stage);
     stage.template("patroni/patroni.service", "[Install]\n", "[Service]\nEnvironment=LAB=1\n[Install]\n");
-    block_loops_until(stage, &NODES, "/etc/systemd/system/patroni.service", 2);
+    block_loops_until(stage, &NODES, "/etc/systemd/system/patroni.service", 20);
     stage.run(APPLY).exits(0);
     assert_eq!(stage.everywhere("SELECT pg_postmaster_start_time()"), started);
 }
