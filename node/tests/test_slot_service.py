@@ -98,6 +98,26 @@ class Decisions(unittest.TestCase):
             recorder.play(standby=standby, databases={"quorate_cdc": "app"})
             self.assertEqual((sum("pg_copy" in statement for statement in recorder.statements), recorder.skipped), expected)
 
+    def test_a_promotion_before_the_mirror_was_copied_is_reported(self):
+        nothing, mirror = {"databases": {}}, {"databases": {"quorate_cdc": "app"}}
+        stopped = {"streaming": False}
+        for rounds, expected in [
+            ([nothing, nothing, nothing | stopped], 1),
+            ([nothing, nothing, mirror | stopped], 0),
+            ([nothing | stopped, nothing | stopped], 0),
+        ]:
+            recorder = self.recorder()
+            for state in [*rounds, mirror | {"standby": False}]:
+                recorder.play(**state)
+            self.assertEqual(sum("origin_create('quorate_skipped_cdc')" in statement for statement in recorder.statements), expected)
+
+    def test_a_trial_is_repeated_only_after_the_mirror_has_changed(self):
+        recorder = self.recorder()
+        with mock.patch.object(recorder, "is_decodable", return_value=False) as trial:
+            for catalog_xmin in [5, 5, 5, 6]:
+                recorder.play(databases={"quorate_cdc": "app"}, catalog_xmin=catalog_xmin)
+        self.assertEqual(trial.call_count, 2)
+
     def test_a_trial_that_fails_does_not_leave_a_leader_without_the_slot(self):
         missing, other = service.MissingFileError, service.ServerError
         for standby, error, expected in [(True, missing, (1, set())), (True, other, (0, set())), (False, other, (1, {"cdc"}))]:

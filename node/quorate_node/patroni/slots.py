@@ -279,6 +279,10 @@ class Maintainer:
         self.followers: set[str] = set()
         # The users' slots whose consumers have not connected since this server was a standby.
         self.unconnected: set[str] = set()
+        # The users' slots of which this standby has no copy, not even the mirror.
+        self.uncopied: set[str] = set()
+        # The mirrors that a trial has found not decodable. The result holds until the mirror moves.
+        self.undecodable: dict[str, Slot] = {}
         # The slots whose consumers have skipped changes, until that is recorded.
         self.skipped: set[str] = set()
         self.threads = ThreadPoolExecutor(max_workers=256)
@@ -352,7 +356,7 @@ class Maintainer:
             return
         if slot is None:
             try:
-                is_decodable = self.is_decodable(mirror)
+                is_decodable = self.undecodable.get(name) != mirror and self.is_decodable(mirror)
             except MissingFileError:
                 # Such a slot leaves out nothing: its client gets an error, and `quorate verify` names the missing WAL.
                 is_decodable = True
@@ -363,6 +367,7 @@ class Maintainer:
                 is_decodable = False
             # Without the slot, `quorate verify` reports that this replica is not ready for a failover.
             if server.standby and not is_decodable:
+                self.undecodable[name] = mirror
                 return
             if not is_decodable:
                 self.skipped.add(name)
@@ -397,6 +402,16 @@ class Maintainer:
             log(f"Replication slot {slot.name} now waits for the standbys")
         else:
             self.follow(mirror, slot)
+
+    def check_copies(self, server: Server, configuration: Configuration) -> None:
+        """Notices a promotion before Patroni has copied a mirror. Patroni then creates it at the end of the WAL."""
+        if not server.standby:
+            self.skipped |= self.uncopied & configuration.mirrors.keys()
+            self.uncopied = set()
+            return
+        absent = {name for name, mirror in configuration.mirrors.items() if not {name, mirror} & server.slots.keys()}
+        # A restore does not stream, and a standby site gets its slots only with its promotion. Their commands name the lost slots.
+        self.uncopied = absent & (self.unconnected if server.streaming else self.uncopied)
 
     def check_consumers(self, server: Server, configuration: Configuration) -> None:
         """Notices a consumer whose first request after a promotion is for a position that only the former leader had reached."""
@@ -494,6 +509,7 @@ class Maintainer:
             "the awaited standbys": partial(self.await_standbys, server, configuration),
             "the retired slots": partial(self.drop_retired, server, configuration),
         }
+        self.check_copies(server, configuration)
         self.check_consumers(server, configuration)
         if self.skipped and not server.standby:
             tasks["the skipped changes"] = self.record_skipped

@@ -255,9 +255,7 @@ pub(super) fn skipped_changes(databases: &BTreeMap<&NodeName, &Database>) -> Vec
     let mut findings = Vec::new();
     for (node, database) in databases.iter().filter(|(_, database)| !database.in_recovery) {
         for name in &database.replication.skipping_clients {
-            let text = msg!(
-                "the client of the replication slot {name} has changes that were lost in a failover, and has skipped the new leader's first changes"
-            );
+            let text = msg!("the client of the replication slot {name} may have missed changes in a failover");
             let clear = format!("`SELECT pg_replication_origin_drop('quorate_skipped_{name}')`");
             let remedy = msg!("Initialize the slot's client again. Then run {clear} on {node} to clear this warning.");
             findings.push(Finding::degraded(SKIPPED, node, text).remedy(remedy));
