@@ -250,7 +250,7 @@ impl Plan {
         plan.actions.extend(auth::actions(&plan, situation, origin));
 
         plan.refused.extend(cold_start::refusals(situation));
-        plan.actions = phases::order(&plan.actions, situation, &plan.settings);
+        plan.actions = phases::order(&plan, situation);
         plan
     }
 

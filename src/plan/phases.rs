@@ -3,9 +3,9 @@
 //! The other files of the planner decide which actions are needed, and order the nodes for each of them. This file only
 //! assigns each action to a phase.
 
-use super::{Action, ActionKind, PlanInputs, SettingsChange, Verb, pooler};
+use super::{Action, ActionKind, Plan, PlanInputs, Verb, pooler, sensitive};
 use crate::cluster::{ComponentName, NodeName};
-use crate::component::{pgbackrest, pgbouncer, rules};
+use crate::component::{Sensitive, pgbackrest, pgbouncer, rules};
 
 /// The phases of a run, in order. A run skips the phases that have no actions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,15 +41,18 @@ enum Phase {
     ConnectRepository,
     /// Start Patroni on the other nodes.
     StartPatroni(Step),
+    /// Create and update roles and databases, before any service uses a new password.
+    UpdateRoles,
+    /// Give PgBouncer its new password.
+    UpdatePoolerLogin,
     /// If PgBouncer's encryption changes with a restart or with a new port, update HAProxy early.
     HaproxyBeforePooler(Step),
     /// Update PgBouncer before PostgreSQL stops presenting the certificate that it verifies. The firewalls follow an early HAProxy.
     UpdatePoolerEncryption,
-    /// Create and update roles and databases, before any service uses a new password. The old one is rejected from now on, so the
-    /// services that log in follow at once.
-    UpdateRoles,
-    /// Give PgBouncer its new password.
-    UpdatePoolerLogin,
+    /// Update the roles only now if Patroni's passwords change too, because Patroni cannot log in from then until its reload.
+    UpdateRolesLate,
+    /// Give PgBouncer its new password after that.
+    UpdatePoolerLoginLate,
     /// Reset the values of `ALTER SYSTEM` that override the inventory.
     ResetParameters,
     /// Reload Patroni, the leader last, or restart it without PostgreSQL.
@@ -102,7 +105,8 @@ enum Step {
 }
 
 /// Returns the actions in the order of their phases. The order within a phase is kept.
-pub(super) fn order(actions: &[Action], situation: PlanInputs<'_>, settings: &SettingsChange) -> Vec<Action> {
+pub(super) fn order(plan: &Plan, situation: PlanInputs<'_>) -> Vec<Action> {
+    let Plan { actions, settings, .. } = plan;
     let run = Run {
         actions,
         has_leader: situation.cluster_state.leader.is_some(),
@@ -115,8 +119,11 @@ pub(super) fn order(actions: &[Action], situation: PlanInputs<'_>, settings: &Se
         lowers_connections: settings.changes.iter().any(|change| {
             change.path == "postgresql.parameters.max_connections" && change.to.as_u64() < change.from.as_u64()
         }),
+        defers_roles: actions.iter().any(|action| matches!(action.kind, ActionKind::Sql))
+            && actions.iter().any(|action| action.rules.contains(&pgbouncer::SERVER_TLS))
+            && sensitive(plan, situation.hosts).iter().any(|change| matches!(change, Sensitive::Password(_))),
     };
-    let mut ordered = actions.to_vec();
+    let mut ordered = actions.clone();
     ordered.sort_by_cached_key(|action| run.phase(action));
     ordered
 }
@@ -133,6 +140,8 @@ struct Run<'a> {
     /// Whether etcd cannot report or change its authentication until the plan has started its members.
     awaits_etcd: bool,
     lowers_connections: bool,
+    /// Whether the roles wait for PgBouncer's new encryption. Otherwise they come first, because they may repair its login.
+    defers_roles: bool,
 }
 
 impl Run<'_> {
@@ -147,6 +156,7 @@ impl Run<'_> {
             ActionKind::Compact => Phase::CompactEtcd,
             ActionKind::Resume => Phase::Resume,
             ActionKind::Bootstrap { .. } => Phase::Bootstrap,
+            ActionKind::Sql | ActionKind::Unmanage if self.defers_roles => Phase::UpdateRolesLate,
             ActionKind::Sql | ActionKind::Unmanage => Phase::UpdateRoles,
             ActionKind::Reset { .. } => Phase::ResetParameters,
             ActionKind::CloseSessions { is_delayed: true, .. } => Phase::CloseDelayedSessions,
@@ -205,7 +215,7 @@ impl Run<'_> {
             ComponentName::Haproxy => Phase::Haproxy(step),
             ComponentName::PgbouncerRw | ComponentName::PgbouncerRo => {
                 if pooler::updates_login_early(action) {
-                    Phase::UpdatePoolerLogin
+                    if self.defers_roles { Phase::UpdatePoolerLoginLate } else { Phase::UpdatePoolerLogin }
                 } else if action.rules.contains(&pgbouncer::SERVER_TLS) {
                     Phase::UpdatePoolerEncryption
                 } else {

@@ -149,6 +149,19 @@ fn new_passwords_do_not_wait_for_the_end_of_tls() {
     check(&pooled().install().with(|world| world.clone()), &[CHANGES[0], CHANGES[1], CHANGES[3], CHANGES[13]]);
 }
 
+/// The update of PgBouncer ends with a login, which the old password may no longer pass, as on a standby site.
+#[test]
+fn the_pooler_gets_a_new_password_before_a_new_encryption() {
+    let mut bench = pooled();
+    let world = bench.install();
+    for (_, change) in [CHANGES[0], CHANGES[13]] {
+        change(&mut bench);
+    }
+    let actions = actions(&bench, &world);
+    let position = |id| actions.iter().position(|(action, _)| action == id).unwrap();
+    assert!(position("db01/pgbouncer-rw/write") < position("db01/pgbouncer-rw/reload"));
+}
+
 /// Every second case is a pair, and the others have up to five changes.
 fn random_changes_together(sweep: Sweep) {
     let installed = pooled().install().with(|world| world.clone());
