@@ -23,7 +23,10 @@ class Recorder(service.Maintainer):
         super().__init__(Path(data), "", version)
         self.dropped = set()
         self.statements = []
-        self.decodes = True
+        self.decodes = self.has_logical_wal = True
+
+    def leader_can_decode(self):
+        return self.has_logical_wal
 
     def is_decodable(self, slot):
         return self.decodes
@@ -111,12 +114,20 @@ class Decisions(unittest.TestCase):
                 recorder.play(**state)
             self.assertEqual(sum("origin_create('quorate_skipped_cdc')" in statement for statement in recorder.statements), expected)
 
-    def test_a_trial_is_repeated_only_after_the_mirror_has_changed(self):
+    def test_a_slot_that_the_former_leader_could_not_create_is_not_reported(self):
+        recorder = self.recorder()
+        recorder.has_logical_wal = False
+        for standby in [True, True, False]:
+            recorder.play(standby=standby, databases={})
+        self.assertEqual(recorder.statements, [])
+
+    def test_a_trial_is_repeated_after_a_change_of_the_mirror_a_pause_or_a_promotion(self):
         recorder = self.recorder()
         with mock.patch.object(recorder, "is_decodable", return_value=False) as trial:
-            for catalog_xmin in [5, 5, 5, 6]:
-                recorder.play(databases={"quorate_cdc": "app"}, catalog_xmin=catalog_xmin)
-        self.assertEqual(trial.call_count, 2)
+            for catalog_xmin, now, standby in [(5, 0, True), (5, 1, True), (6, 2, True), (6, 40, True), (6, 41, False)]:
+                with mock.patch.object(service.time, "monotonic", return_value=now):
+                    recorder.play(databases={"quorate_cdc": "app"}, catalog_xmin=catalog_xmin, standby=standby)
+        self.assertEqual(trial.call_count, 4)
 
     def test_a_trial_that_fails_does_not_leave_a_leader_without_the_slot(self):
         missing, other = service.MissingFileError, service.ServerError
@@ -157,10 +168,13 @@ class Decoding(ScratchCluster):
 
     def test_a_slot_without_its_saved_snapshots_cannot_decode_until_the_open_transactions_have_ended(self):
         Path(self.site.data, "pg_hba.conf").write_text("local all all trust\n")
-        self.sql("ALTER SYSTEM SET wal_level = logical")
-        self.stop()
-        self.start()
         maintainer = service.Maintainer(Path(self.site.data), f"{self.root}/.s.PGSQL.5432")
+        with mock.patch.object(service, "read", return_value=self.site.bin_dir):
+            self.assertFalse(maintainer.leader_can_decode())
+            self.sql("ALTER SYSTEM SET wal_level = logical")
+            self.stop()
+            self.start()
+            self.assertTrue(maintainer.leader_can_decode())
         advance = "CHECKPOINT; SELECT pg_replication_slot_advance('cdc', pg_current_wal_lsn());"
         self.sql("SELECT pg_create_logical_replication_slot('cdc', 'pgoutput')")
         self.assertTrue(maintainer.is_decodable(self.slot()))

@@ -16,6 +16,7 @@ import os
 import re
 import socket
 import struct
+import subprocess
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -43,6 +44,8 @@ TIMEOUT_SECONDS = 20
 BYTES_PER_SECOND = 4 << 20
 # A logical slot follows another one in every round while that reads at most this much WAL.
 SHORT_READ_BYTES = 32 << 20
+# A replica repeats the trial of an unchanged mirror this often, because another slot may have saved the snapshot that it needs.
+TRIAL_SECONDS = 30
 # Names are written into SQL, so only the characters that PostgreSQL allows in a slot name are accepted.
 SLOT_NAME = re.compile(r"[a-z0-9_]{1,63}")
 # Limits that the inventory sets for applications must not apply to this program. PostgreSQL would log five lines for each
@@ -281,8 +284,8 @@ class Maintainer:
         self.unconnected: set[str] = set()
         # The users' slots of which this standby has no copy, not even the mirror.
         self.uncopied: set[str] = set()
-        # The mirrors that a trial has found not decodable. The result holds until the mirror moves.
-        self.undecodable: dict[str, Slot] = {}
+        # The state in which a trial has last found each mirror not decodable.
+        self.undecodable: dict[str, object] = {}
         # The slots whose consumers have skipped changes, until that is recorded.
         self.skipped: set[str] = set()
         self.threads = ThreadPoolExecutor(max_workers=256)
@@ -355,8 +358,9 @@ class Maintainer:
             # Without a valid original, a new mirror would let the consumer continue after a gap.
             return
         if slot is None:
+            trial = mirror, server.standby, time.monotonic() // TRIAL_SECONDS
             try:
-                is_decodable = self.undecodable.get(name) != mirror and self.is_decodable(mirror)
+                is_decodable = self.undecodable.get(name) != trial and self.is_decodable(mirror)
             except MissingFileError:
                 # Such a slot leaves out nothing: its client gets an error, and `quorate verify` names the missing WAL.
                 is_decodable = True
@@ -367,7 +371,7 @@ class Maintainer:
                 is_decodable = False
             # Without the slot, `quorate verify` reports that this replica is not ready for a failover.
             if server.standby and not is_decodable:
-                self.undecodable[name] = mirror
+                self.undecodable[name] = trial
                 return
             if not is_decodable:
                 self.skipped.add(name)
@@ -411,7 +415,15 @@ class Maintainer:
             return
         absent = {name for name, mirror in configuration.mirrors.items() if not {name, mirror} & server.slots.keys()}
         # A restore does not stream, and a standby site gets its slots only with its promotion. Their commands name the lost slots.
-        self.uncopied = absent & (self.unconnected if server.streaming else self.uncopied)
+        self.uncopied &= absent
+        if server.streaming and (new := (absent & self.unconnected) - self.uncopied) and self.leader_can_decode():
+            self.uncopied |= new
+
+    def leader_can_decode(self) -> bool:
+        """Returns whether the leader can have logical slots. Only a standby's pg_control has the leader's wal_level."""
+        command = [f"{read('postgresql', 'bin_dir')}/pg_controldata", str(self.data)]
+        output = subprocess.run(command, capture_output=True, check=False, env={"LC_ALL": "C"}).stdout
+        return re.search(rb"^wal_level setting: +logical$", output, re.MULTILINE) is not None
 
     def check_consumers(self, server: Server, configuration: Configuration) -> None:
         """Notices a consumer whose first request after a promotion is for a position that only the former leader had reached."""

@@ -164,6 +164,8 @@ fn slot_service_under_stress() {
     stage.set("postgresql.parameters.wal_level", json!("logical"));
     stage.set("postgresql.slots", json!([{"name": "audit", "database": "app", "plugin": "test_decoding"}]));
     stage.run(APPLY).exits(0);
+    // The switchover of this run has come before the slot existed, so no client has missed a change.
+    assert_eq!(stage.sql(stage.leader(), "SELECT count(*) FROM pg_replication_origin").as_deref(), Some("0"));
     let consume = "pg_recvlogical -d app -S audit --start -s 1 -F 1 -f /dev/null";
     let _consumer = as_postgres(&stage, &format!("exec /usr/lib/postgresql/*/bin/{consume}"));
     stage.play(parts![long_transaction, blocked_call, without_alter_system]);
