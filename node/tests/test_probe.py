@@ -255,6 +255,16 @@ class ProbeTest(TestCase):
         with self.assertRaisesRegex(OSError, "no response within"):
             postgresql.Postgresql(5432, 0.05, 1).run("SELECT 1")
 
+    def test_a_slow_scan_gets_the_time_of_a_program(self):
+        self.psql("""case "$* $input" in
+            *"list"*) echo '["connectable", "61 62"]' ;;
+            *%62*) sleep 3; echo 'psql: error: connection failed: FATAL: no' >&2; exit 2 ;;
+            *) sleep 3 ;;
+        esac""")
+        query = {"port": 5432, "sql": "list", "parameters": "", "contents": "SELECT 1;\n"}
+        slow = probe.Probe({**self.request, "seconds": 2, "program_seconds": 60, "database": query})
+        self.assertIn('["scan_failed", "b", "FATAL: no"]', slow.run({"postgresql": lambda: slow.database(query)})["postgresql"]["ok"])
+
     def test_a_database_that_fails_does_not_hide_the_others(self):
         # The databases are a, b and c.
         self.psql("""case "$* $input" in

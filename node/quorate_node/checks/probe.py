@@ -146,6 +146,8 @@ class Probe:
         database = request["database"]
         is_slow = request["write_test"] or request["network"] or (database and database["contents"])
         self.patience = 3 * self.seconds if is_slow else self.seconds + 1
+        # The time until which the scan of the databases may run, once the server has answered.
+        self.scan_ends = 0.0
 
     def seconds_for(self, name: str) -> int:
         """Returns the timeout of one step of a query."""
@@ -206,14 +208,15 @@ class Probe:
         from ..postgresql.client import Postgresql
 
         server = Postgresql(query["port"], self.patience, self.seconds)
-        deadline = time.monotonic() + self.patience - 1
+        began = time.monotonic()
         rows = self.rows(server, query["sql"], {"parameters": query["parameters"], "scan": str(query["contents"] is not None)})
         rows = archive_probe.with_disks(rows, measures_database=query["contents"] is not None)
         listed = next((row for row in rows.split("\n") if row.startswith('["connectable",')), None)
         if listed and query["contents"]:
             # The rows so far are the result if a database does not respond in time.
             self.results["postgresql"] = {"ok": rows}
-            for more in server.scan(query["contents"], (json.loads(listed)[1] or "").split(), deadline):
+            self.scan_ends = began + max(self.patience, self.request["program_seconds"])
+            for more in server.scan(query["contents"], (json.loads(listed)[1] or "").split(), self.scan_ends - 1):
                 rows += more
                 self.results["postgresql"] = {"ok": rows}
         return rows
@@ -349,6 +352,8 @@ class Probe:
             patience = self.patience_for(name)
             finished.wait(max(0, began + patience - time.monotonic()))
             results[name] = {"error": f"no response within {patience} s"}
+        if self.scan_ends:
+            self.finished["postgresql"].wait(max(0, self.scan_ends - time.monotonic()))
         return {**results, **self.results}
 
 
