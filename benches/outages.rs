@@ -3,6 +3,7 @@
 //! They are compiled with the lab tests, whose scenarios and safety checks they use. No figure makes them fail.
 
 mod at_size;
+mod modes;
 
 use serde_json::{Value, json};
 
@@ -44,21 +45,6 @@ fn presets() {
     for preset in ["fast", "normal", "safe"] {
         apply(&mut stage, "timings.preset", json!(preset));
         eprintln!("{preset}: an isolated leader stops writes for {} ms", vanished::isolate_leader(&stage, false));
-    }
-    stage.down();
-}
-
-#[test]
-fn durability() {
-    let mut stage = Stage::copy("bench-modes");
-    // The readers have one address, and must use both replicas.
-    stage.set("haproxy.replica_balance", json!("leastconn"));
-    for mode in ["quorum", "sync"] {
-        apply(&mut stage, "durability", json!(mode));
-        let switch_over = |stage: &mut Stage| drop(stage.run(&["switchover", "--yes"]).exits(0));
-        let switchovers = [(); 4].map(|()| outage_ms(&mut stage, switch_over));
-        eprintln!("{mode}: switchovers {switchovers:?} ms, an isolated standby {} ms", vanished::cut_off(&stage));
-        stage.wait_until_healthy();
     }
     stage.down();
 }

@@ -65,6 +65,7 @@ impl Catalogue {
             ("4.1.4", include_str!("../../templates/build/patroni-4.1.4.txt")),
             ("4.1.5", include_str!("../../templates/build/patroni-4.1.5.txt")),
             ("4.1.6", include_str!("../../templates/build/patroni-4.1.6.txt")),
+            ("5.0.0", include_str!("../../templates/build/patroni-5.0.0.txt")),
         ];
         Ok(Self {
             downloads: serde_yaml::from_str(CATALOGUE)?,

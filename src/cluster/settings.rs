@@ -118,7 +118,7 @@ impl Cluster {
     pub fn primary_start_timeout(&self) -> u32 {
         self.timings.primary_start_timeout.unwrap_or(match self.durability {
             Durability::Async => 300,
-            Durability::Sync | Durability::SyncStrict | Durability::Quorum => 15,
+            Durability::Sync | Durability::SyncStrict | Durability::Quorum | Durability::QuorumStrict => 15,
         })
     }
 }
@@ -228,13 +228,25 @@ words! {
         SyncStrict = "sync-strict",
         /// Any of the standbys, whichever is first (Patroni 4.0 and later).
         Quorum = "quorum",
+        /// Any of the standbys, always: without one, writes wait.
+        QuorumStrict = "quorum-strict",
     }
 }
 
 impl Durability {
     /// Returns whether that version of Patroni has it; `synchronous_mode: quorum` came with 4.0.
     pub fn is_known_to(self, patroni: Version) -> bool {
-        self != Self::Quorum || patroni.at_least(4, 0)
+        !self.is_quorum() || patroni.at_least(4, 0)
+    }
+
+    /// Returns whether any standby can confirm a commit.
+    pub const fn is_quorum(self) -> bool {
+        matches!(self, Self::Quorum | Self::QuorumStrict)
+    }
+
+    /// Returns whether commits wait while there is no standby.
+    pub const fn is_strict(self) -> bool {
+        matches!(self, Self::SyncStrict | Self::QuorumStrict)
     }
 }
 

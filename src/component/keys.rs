@@ -205,6 +205,15 @@ fn yaml(text: &str) -> Vec<(String, String)> {
         Ok(value) => flatten("", &value, &mut pairs),
         Err(_) => pairs.push(("text".to_owned(), text.to_owned())),
     }
+    // Patroni's list for one role is usually an alias of the common list. A change of the rules then counts once.
+    for common in ["postgresql.pg_hba", "postgresql.pg_ident"] {
+        let list = pairs.iter().find(|(key, _)| key == common).map(|(_, list)| list.clone());
+        for (_, value) in pairs.iter_mut().filter(|(key, _)| key != common && key.starts_with(common)) {
+            if list.as_ref() == Some(value) {
+                common.clone_into(value);
+            }
+        }
+    }
     pairs
 }
 

@@ -36,7 +36,7 @@ pub const POSTGRESQL: Tested =
 /// The tested versions of all programs.
 pub const ALL: [Tested; 7] = [
     POSTGRESQL,
-    range(ComponentName::Patroni, Version::new(4, 0, 7), Version::new(4, 1, 6)),
+    range(ComponentName::Patroni, Version::new(4, 0, 7), Version::new(5, 0, 0)),
     range(ComponentName::Etcd, Version::new(3, 4, 23), Version::new(3, 7, 5)),
     range(ComponentName::Haproxy, Version::new(2, 2, 9), Version::new(3, 4, 7)),
     range(ComponentName::Keepalived, Version::new(2, 2, 7), Version::new(2, 3, 4)),

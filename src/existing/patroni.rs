@@ -266,13 +266,13 @@ impl OldPatroni {
 
     /// Returns the replication mode.
     pub fn durability(&self) -> Durability {
-        if self.get("/synchronous_mode").is_some_and(|mode| mode.eq_ignore_ascii_case("quorum")) {
-            return Durability::Quorum;
-        }
-        match (self.is_on("/synchronous_mode"), self.is_on("/synchronous_mode_strict")) {
-            (false, _) => Durability::Async,
-            (true, false) => Durability::Sync,
-            (true, true) => Durability::SyncStrict,
+        let is_quorum = self.get("/synchronous_mode").is_some_and(|mode| mode.eq_ignore_ascii_case("quorum"));
+        match (is_quorum, self.is_on("/synchronous_mode"), self.is_on("/synchronous_mode_strict")) {
+            (true, _, false) => Durability::Quorum,
+            (true, _, true) => Durability::QuorumStrict,
+            (false, false, _) => Durability::Async,
+            (false, true, false) => Durability::Sync,
+            (false, true, true) => Durability::SyncStrict,
         }
     }
 
@@ -280,9 +280,6 @@ impl OldPatroni {
     pub fn leftovers(&self) -> Vec<Leftover> {
         let mut left = Vec::new();
         collect("", &self.dynamic, DYNAMIC, &mut left);
-        if self.durability() == Durability::Quorum && self.is_on("/synchronous_mode_strict") {
-            left.push(Leftover::new(LeftoverKind::Patroni, DYNAMIC, "synchronous_mode_strict"));
-        }
         left
     }
 }

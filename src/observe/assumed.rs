@@ -125,7 +125,7 @@ impl<'a> AssumedCluster<'a> {
         eligible.sort_by_key(|node| (Reverse(node.tags.sync_priority), node.tags.nofailover));
         eligible.truncate(match old.durability {
             Durability::Async => 0,
-            Durability::Quorum => usize::MAX,
+            Durability::Quorum | Durability::QuorumStrict => usize::MAX,
             Durability::Sync | Durability::SyncStrict => old.patroni.synchronous_node_count as usize,
         });
         let synchronous = names(eligible);

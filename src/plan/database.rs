@@ -10,7 +10,7 @@ use super::running::Running;
 use super::{
     Action, ActionKind, Impact, Origin, PlanInputs, Reason, SettingsChange, Switchover, UnloggedTables, pooler, routes,
 };
-use crate::cluster::{Cluster, ComponentName, Durability, Node, NodeName};
+use crate::cluster::{Cluster, ComponentName, Node, NodeName};
 use crate::component::checks::resources;
 use crate::component::patroni;
 use crate::component::postgresql::{self, ORDERED};
@@ -180,7 +180,7 @@ pub(super) fn restart_replica(
 ) -> Action {
     let others = cluster_state.sync_candidates(cluster).filter(|other| *other != name).count();
     let needed = usize::try_from(cluster.patroni.synchronous_node_count).unwrap_or(usize::MAX);
-    let waits = cluster_state.durability(cluster) == Durability::SyncStrict && others < needed;
+    let waits = cluster_state.durability(cluster).is_strict() && others < needed;
     let (impact, effect) = if waits {
         let effect = msg!(
             "writes block until this replica is back, because too few other standbys are streaming for synchronous replication"

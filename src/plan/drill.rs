@@ -228,7 +228,7 @@ impl<'a> Tolerance<'a> {
             _ => 0,
         };
         let eligible = self.standbys().filter(|standby| !standby.tags.nosync && standby.name != *node).count();
-        (self.cluster.durability == Durability::SyncStrict && eligible < needed).then(|| {
+        (self.cluster.durability.is_strict() && eligible < needed).then(|| {
             let text = msg!("with `durability: sync-strict`, commits would wait for as long as {node} is down");
             Finding::down("change.candidate", node, text)
                 .remedy(msg!("Add another database node to the inventory and run `quorate apply` first."))

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::admission::Command;
 use super::{Action, ActionKind, Impact, Origin, Reboot, Upgrade, database, reboot, shape, upgrade};
-use crate::cluster::{Cluster, Durability, NodeName, NodeRole};
+use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::component::{patroni, postgresql};
 use crate::health::{ClusterState, Finding, Level};
 use crate::message::{Message, ToMessage, msg};
@@ -249,7 +249,7 @@ fn switchover(cluster: &Cluster, state: &ClusterState, leader: &NodeName, named:
     let action = database::switchover(cluster, state, leader, to.as_ref(), expected, Origin::Operator);
     match to.as_ref().filter(|node| guards::lacks_synchronous_role(state, node)) {
         None => action,
-        Some(node) if cluster.durability == Durability::Quorum => {
+        Some(node) if cluster.durability.is_quorum() => {
             action.because(msg!("waits until Patroni has made {node} a quorum standby"))
         }
         Some(node) => action.because(msg!(
@@ -315,7 +315,7 @@ fn failover(cluster: &Cluster, state: &ClusterState, node: &NodeName) -> Option<
 
 fn restore(cluster: &Cluster, leader: &NodeName, moment: &str) -> Action {
     let action = requested(ActionKind::Restore { leader: leader.clone(), moment: moment.to_owned() }, Impact::Outage);
-    let away = if cluster.durability == Durability::SyncStrict {
+    let away = if cluster.durability.is_strict() {
         msg!("reads stop for a few seconds, and writes block until a replica has been reinitialized")
     } else {
         msg!("reads and writes stop for a few seconds, and each replica is unavailable until it has been reinitialized")
@@ -377,7 +377,7 @@ fn stop_replica(cluster: &Cluster, state: &ClusterState, kind: ActionKind, node:
     let needed = usize::try_from(cluster.patroni.synchronous_node_count).unwrap_or(usize::MAX);
     if !state.streaming.contains(node) {
         requested(kind, Impact::None)
-    } else if state.durability(cluster) == Durability::SyncStrict && others < needed {
+    } else if state.durability(cluster).is_strict() && others < needed {
         requested(kind, Impact::Outage)
             .effect(msg!("writes block until another standby is streaming, because synchronous replication is strict"))
     } else {

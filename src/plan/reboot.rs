@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::operation::not_ready;
 use super::{Action, ActionKind, Impact, Origin, database, routes};
-use crate::cluster::{Cluster, Durability, NodeName, NodeRole};
+use crate::cluster::{Cluster, NodeName, NodeRole};
 use crate::component::checks::resources;
 use crate::component::{self, ClearedBy, haproxy, parts};
 use crate::health::{ClusterState, Finding, Level};
@@ -105,7 +105,7 @@ fn outages(cluster: &Cluster, state: &ClusterState, name: &NodeName) -> Vec<Mess
     let can_sync = |other: &&NodeName| *other != name && cluster.node(other).is_some_and(|node| !node.tags.nosync);
     // The switchover promotes one of the standbys.
     let promoted = usize::from(state.leader.as_ref() == Some(name));
-    let is_only_standby = state.durability(cluster) == Durability::SyncStrict
+    let is_only_standby = state.durability(cluster).is_strict()
         && cluster.has_role(name, NodeRole::Database)
         && state.streaming.iter().filter(can_sync).count() <= promoted;
     let no_entry = is_only_entry

@@ -47,7 +47,7 @@ pub const ETCD_RELEASE: Version = Version::new(3, 6, 16);
 const KEEPALIVED: Version = Version::new(2, 3, 4);
 
 /// Patroni runs on the Python of every system that is served.
-const PATRONI: Version = Version::new(4, 1, 6);
+const PATRONI: Version = Version::new(5, 0, 0);
 
 /// An archive of packages that a system does not know by itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

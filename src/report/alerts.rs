@@ -241,7 +241,7 @@ const fn standby(durability: Durability) -> Option<Alert> {
     match durability {
         Durability::Async => None,
         Durability::Sync => Some(warning(NO_STANDBY, 5, SYNC, NO_FAILOVER)),
-        Durability::Quorum => Some(warning(NO_STANDBY, 5, QUORUM, NO_FAILOVER)),
+        Durability::Quorum | Durability::QuorumStrict => Some(warning(NO_STANDBY, 5, QUORUM, NO_FAILOVER)),
         Durability::SyncStrict => {
             Some(critical(NO_STANDBY, 1, SYNC, "The cluster has no synchronous standby, so commits wait."))
         }

@@ -115,8 +115,7 @@ impl Forecast<'_> {
                     node.role != Some(Role::Leader)
                         && self.cluster.node(&node.node).is_some_and(|node| !node.tags.nosync)
                 };
-                let is_blocked =
-                    self.state.durability(self.cluster) == Durability::SyncStrict && !others().any(is_eligible);
+                let is_blocked = self.state.durability(self.cluster).is_strict() && !others().any(is_eligible);
                 Some(if is_blocked || self.state.voters.full || !self.leader_reloads {
                     LossEffect::WritesStop
                 } else {
@@ -140,7 +139,7 @@ impl Forecast<'_> {
         };
         let eligible = others.clone().filter(|node| node.role.is_some() && tags(node).is_some_and(|tags| !tags.nosync));
         others.clone().any(|node| has_all_commits(node) && tags(node).is_some_and(|tags| !tags.nofailover))
-            && (durability != Durability::SyncStrict || eligible.count() > 1)
+            && (!durability.is_strict() || eligible.count() > 1)
     }
 
     fn entry(&self, lost: &[&NodeStatus]) -> Option<LossEffect> {

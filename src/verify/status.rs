@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::loss;
-use crate::cluster::{Cluster, ComponentName, Durability, Endpoint, EntryAddress, Node, NodeName, NodeRole};
+use crate::cluster::{Cluster, ComponentName, Endpoint, EntryAddress, Node, NodeName, NodeRole};
 use crate::component::checks::client;
 use crate::component::traits::ServiceStatus;
 use crate::component::{self, haproxy, patroni, pgbackrest};
@@ -145,7 +145,7 @@ fn leader_database<'a>(answers: &Answers<'a>, state: &ClusterState) -> Option<&'
 fn blocked_commits(cluster: &Cluster, answers: &Answers<'_>, state: &ClusterState) -> Option<Phrase> {
     let leader = leader_database(answers, state);
     // Patroni knows this even if PostgreSQL accepts no session. The leader also lists a standby that did not respond here.
-    let lacks_standby = state.durability(cluster) == Durability::SyncStrict
+    let lacks_standby = state.durability(cluster).is_strict()
         && state.leader.is_some()
         && state.streaming.is_empty()
         && leader.is_none_or(|leader| client::foreign_standbys(cluster, leader).is_empty());
@@ -331,7 +331,7 @@ fn may_reboot(cluster: &Cluster, state: &ClusterState, nodes: &[NodeStatus], nod
         None => !node.has_role(NodeRole::Proxy) || loss::has_other_entry(cluster, nodes, &[node]),
     };
     let spared = node.answers && node.role != Some(Role::Leader) && keeps_entry;
-    let may_run_alone = cluster.database_nodes().count() == 2 && state.durability(cluster) != Durability::SyncStrict;
+    let may_run_alone = cluster.database_nodes().count() == 2 && !state.durability(cluster).is_strict();
     let voters = state.voters.serving.iter().filter(|name| **name != node.node).count();
     let others = || nodes.iter().filter(|other| other.node != node.node && other.works);
     // One that is far behind is no synchronous standby until it has caught up.

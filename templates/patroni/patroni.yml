@@ -107,13 +107,22 @@ postgresql:
       sslrootcert: '/etc/patroni/tls/ca.pem'
 {%- endif %}
   # The following settings run commands or grant access. They are set here, even if empty, so that a value in etcd cannot override them.
-  pg_hba:
+  pg_hba: &hba
 {%- for line in hba %}
     - {{ line }}
 {%- endfor %}
-  pg_ident:
+  pg_ident: &ident
     # Patroni's local replication connection needs no password.
     - 'quorate postgres replicator'
+  pg_hosts: []
+  # From Patroni 5 on, the variant for a member's role replaces each of these lists, and overrides `parameters`.
+{%- for role in ["primary", "replica", "standby_leader"] %}
+  pg_hba_{{ role }}: *hba
+  pg_ident_{{ role }}: *ident
+  pg_hosts_{{ role }}: []
+  parameters_{{ role }}: {}
+{%- endfor %}
+  rewind: []
   callbacks: {}
   recovery_conf: {}
   bin_name: {}

@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 # Ends each line that an adoption adds for its own duration.
 MARK = " # quorate adopt\n"
 PEER_RULE = "local all postgres peer" + MARK
+# The values that a strict Patroni writes while it has no standby: before version 5, and from it on.
+NO_STANDBY = ("*", "__patroni_strict_sync_replica_placeholder__", "ANY 1 (*)", "ANY 1 (__patroni_strict_sync_replica_placeholder__)")
 STANDBYS = re.compile(r"^synchronous_standby_names\s*=\s*('.*')", re.M)
 RECOVERY = re.compile(r"^primary_(?:conninfo|slot_name)\s*=.*\n", re.M)
 UPSTREAM = re.compile(r"^primary_conninfo\s*=.*?\bhost=([^\s']+)", re.M)
@@ -136,7 +138,7 @@ class Server:
         pinned = [line for line in read(self.automatic_file)[0].splitlines(keepends=True) if line.endswith(MARK)]
         if pinned and self.state()["is_primary"]:
             text, line = read(managed_file)[0], pinned[0].removesuffix(MARK)
-            if replaces or STANDBYS.findall(text)[-1:] in ([], ["'*'"]):
+            if replaces or STANDBYS.findall(text)[-1:] in ([], *([f"'{name}'"] for name in NO_STANDBY)):
                 rewrite(managed_file, STANDBYS.sub(lambda _: line, text) if STANDBYS.search(text) else f"{text}{line}\n")
 
     def managed_file(self, side: Side | None) -> str:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 MARK = "# closed by quorate os"
 
 TAGS = re.compile(r"^tags:.*\n(?:(?: .*)?\n)*", re.MULTILINE)
-FIRST_RULE = re.compile(r"^ +pg_hba: *\n(?: *#.*\n)*(?= *- )", re.MULTILINE)
+FIRST_RULE = re.compile(r"^ +pg_hba:(?: +&[\w-]+)? *\n(?: *#.*\n)*(?= *- )", re.MULTILINE)
 
 # A subscriber is a walsender with a database. The superuser keeps the local socket, which Patroni and pgBackRest use.
 TERMINATE_CLIENTS = """

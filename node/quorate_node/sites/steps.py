@@ -111,7 +111,7 @@ def await_primary(url: str, roles: tuple[str, ...] = PRIMARY_ROLES) -> str:
         listed = (members.get(f"{url}/cluster", 5) or {}).get("members", [])
         if any(member.get("state") == "starting" for member in listed) or is_rewinding():
             deadline = max(deadline, min(time.monotonic(), began + RECOVERY_SECONDS) + PATRONI_SECONDS)
-        for leader in (member for member in listed if member["role"] in ("leader", *roles)):
+        for leader in (member for member in listed if member["role"] in ("leader", "promoted", *roles)):
             own = status(leader["api_url"].removesuffix("/patroni"))
             if own.get("role") in roles and own.get("state") == "running":
                 return str(leader["name"])

@@ -142,7 +142,7 @@ class Member:
         return {member["name"]: member["role"] for member in self.get("/cluster").get("members", [])}
 
     def leader(self) -> str | None:
-        return next((name for name, role in self.roles().items() if role == "leader"), None)
+        return next((name for name, role in self.roles().items() if role in ("leader", "promoted")), None)
 
     def send(self, method: str, path: str, body: dict[str, object], seconds: int = 30) -> None:
         response = patroni_control.send({**self.request, "seconds": seconds}, method, path, body)

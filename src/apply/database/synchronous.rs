@@ -13,7 +13,7 @@ use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::step::waiting_for;
 use crate::apply::wait::state;
-use crate::cluster::{Cluster, Durability, Node, NodeName, NodeRole};
+use crate::cluster::{Cluster, Node, NodeName, NodeRole};
 use crate::component::patroni;
 use crate::health::{ClusterState, Finding};
 use crate::message::msg;
@@ -34,7 +34,7 @@ pub(super) async fn while_synchronous<T>(
         return switch.await;
     }
     // In quorum mode, Patroni adds every eligible replica without a change of the count.
-    if cluster.durability == Durability::Quorum {
+    if cluster.durability.is_quorum() {
         wait_until_synchronous(run, leader, candidate).await?;
         return switch.await;
     }

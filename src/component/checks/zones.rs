@@ -12,7 +12,9 @@ pub(super) const KINDS: &[FindingKind] = &[FindingKind::new(ID).ends(ClearedBy::
 /// Returns whether a commit can be acknowledged although only `in_zone` of the `all` synchronous standbys have it.
 fn suffices(cluster: &Cluster, in_zone: usize, all: usize) -> bool {
     match cluster.durability {
-        Durability::Quorum => u32::try_from(in_zone).is_ok_and(|count| count >= cluster.patroni.synchronous_node_count),
+        Durability::Quorum | Durability::QuorumStrict => {
+            u32::try_from(in_zone).is_ok_and(|count| count >= cluster.patroni.synchronous_node_count)
+        }
         _ => in_zone == all,
     }
 }

@@ -30,7 +30,7 @@ impl<'a> Members<'a> {
         let (leaders, replicas): (Vec<&Node>, _) = running.partition(|node| Some(&node.name) == leader);
         let synchronous_count = match state.durability(cluster) {
             Durability::Async => 0,
-            Durability::Quorum => usize::MAX,
+            Durability::Quorum | Durability::QuorumStrict => usize::MAX,
             Durability::Sync | Durability::SyncStrict => {
                 usize::try_from(cluster.patroni.synchronous_node_count).unwrap_or(usize::MAX)
             }

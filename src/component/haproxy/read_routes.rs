@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::limits::{self, Port};
 use super::servers::{Server, servers};
-use crate::cluster::{ClientRoute, Cluster, Durability, Readers};
+use crate::cluster::{ClientRoute, Cluster, Readers};
 use crate::component::NodeInputs;
 use crate::component::templates::TemplateError;
 
@@ -44,7 +44,7 @@ pub(super) fn read_routes<'a>(node: &NodeInputs<'a>) -> Vec<ReadRoute<'a>> {
 pub(super) fn health_uri(cluster: &Cluster, route: &ClientRoute<'_>) -> String {
     let path = match route.readers {
         None => return "/primary".to_owned(),
-        Some(Readers::Sync) if cluster.durability == Durability::Quorum => "quorum",
+        Some(Readers::Sync) if cluster.durability.is_quorum() => "quorum",
         Some(Readers::Sync) => "sync",
         Some(Readers::Async) => "async",
         Some(Readers::Replicas) => "replica",

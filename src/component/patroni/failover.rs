@@ -49,7 +49,7 @@ pub(super) fn failures_left(cluster: &Cluster, answers: &Answers<'_>, state: &Cl
     let most = if synchronous { i64::from(cluster.patroni.synchronous_node_count) } else { i64::MAX };
     match i64::try_from(candidates.count()).unwrap_or(i64::MAX).min(most) {
         0 => (none, NO_CANDIDATE),
-        _ if !has_leader && durability == Durability::Quorum && standbys.count() < votes_needed(cluster) => (
+        _ if !has_leader && durability.is_quorum() && standbys.count() < votes_needed(cluster) => (
             none,
             phrase!(
                 "the cluster has no leader, and Patroni may be unable to promote a replica until more quorum standbys are running"
@@ -59,7 +59,7 @@ pub(super) fn failures_left(cluster: &Cluster, answers: &Answers<'_>, state: &Cl
             (none, phrase!("the cluster has no leader; Patroni should promote a replica within a minute"))
         }
         // The new leader needs a standby too.
-        _ if durability == Durability::SyncStrict && state.sync_candidates(cluster).count() < 2 => {
+        _ if durability.is_strict() && state.sync_candidates(cluster).count() < 2 => {
             (0, phrase!("commits would be blocked for lack of a synchronous standby"))
         }
         candidates => (candidates, NO_CANDIDATE),

@@ -304,7 +304,7 @@ fn sync(cluster: &Cluster, members: &[Member]) -> Finding {
             }
             Finding::degraded(ID, "cluster", text).remedy(msg!("Make sure that a replica is streaming; Patroni then makes it a synchronous standby. Without a synchronous standby, commits are stored only on the leader (`durability: sync`) or are blocked (`sync-strict`)."))
         }
-        Durability::Quorum => {
+        Durability::Quorum | Durability::QuorumStrict => {
             let found = count("quorum_standby");
             if found >= wanted {
                 return Finding::ok(

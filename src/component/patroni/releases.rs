@@ -5,7 +5,7 @@ use crate::component::releases::{Fault, Here, line};
 use crate::message::phrase;
 
 /// The releases to go to: of each line the newest that can be installed, the oldest line first.
-pub(super) const RECOMMENDED: &[Version] = &[Version::new(4, 1, 6)];
+pub(super) const RECOMMENDED: &[Version] = &[Version::new(4, 1, 6), Version::new(5, 0, 0)];
 
 /// The faults.
 pub(super) const FAULTS: &[Fault] = &[

@@ -38,6 +38,7 @@ pub fn dcs(inputs: Inputs) -> Result<serde_json::Value, RenderError> {
         Durability::Sync => (true.into(), false),
         Durability::SyncStrict => (true.into(), true),
         Durability::Quorum => ("quorum".into(), false),
+        Durability::QuorumStrict => ("quorum".into(), true),
     };
     let mode: serde_json::Value = mode;
     let parameters: serde_json::Map<_, _> =

@@ -80,7 +80,7 @@ pub(super) fn published_position(answers: &Answers<'_>) -> Option<u64> {
 }
 
 pub(super) fn leads(member: &Member) -> bool {
-    matches!(member.role.as_str(), "leader" | "master" | "primary" | "standby_leader")
+    matches!(member.role.as_str(), "leader" | "promoted" | "master" | "primary" | "standby_leader")
 }
 
 /// The leaders in one view, joined: two of them are never one.

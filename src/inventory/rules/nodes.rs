@@ -196,7 +196,7 @@ fn candidates(context: &mut Context<'_>) {
             .why(msg!("If a node without `nosync` is the leader, too few nodes remain to confirm commits as synchronous standbys."))
             .help(with_implied_tags(msg!("Remove `nosync` from some nodes, or set `durability: async`.")));
         context.report(problem);
-    } else if context.cluster.durability == Durability::SyncStrict && durable && total == 2 {
+    } else if context.cluster.durability.is_strict() && durable && total == 2 {
         // With two database nodes, this is the only way to keep every commit on two nodes, so it is allowed.
         let title = msg!("with `durability: sync-strict` and two database nodes, writes stop when either node is down");
         let problem = context
@@ -204,7 +204,7 @@ fn candidates(context: &mut Context<'_>) {
             .why(msg!("Each commit waits for the only standby. Writes also wait while that standby restarts, and after a failover until the former leader is a standby again."))
             .help(msg!("Add a third database node, or set `durability: sync` to let the leader continue alone."));
         context.report(problem.warning());
-    } else if context.cluster.durability == Durability::SyncStrict && durable && can_sync == wanted + 1 {
+    } else if context.cluster.durability.is_strict() && durable && can_sync == wanted + 1 {
         let title = msg!(
             "`durability: sync-strict` with `synchronous_node_count: {wanted}` leaves no spare synchronous standby"
         );

@@ -94,7 +94,7 @@ fn never_served(cluster: &Cluster, route: &ClientRoute<'_>) -> Option<(Message, 
     let all_are_synchronous = match cluster.durability {
         Durability::Async => false,
         // Patroni adds a node with `nofailover` to the quorum only if it lacks others.
-        Durability::Quorum => replicas.iter().all(|node| !node.tags.nofailover),
+        Durability::Quorum | Durability::QuorumStrict => replicas.iter().all(|node| !node.tags.nofailover),
         Durability::Sync | Durability::SyncStrict => {
             usize::try_from(cluster.patroni.synchronous_node_count).is_ok_and(|count| eligible <= count + 1)
         }

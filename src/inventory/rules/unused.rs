@@ -53,7 +53,7 @@ fn cause(context: &Context<'_>, written: &Written<'_>) -> Option<Cause> {
         "patroni.synchronous_node_count" | "nodes[].tags.nosync" | "nodes[].tags.sync_priority" if is_async => {
             durability()
         }
-        "nodes[].tags.sync_priority" if cluster.durability == Durability::Quorum => durability(),
+        "nodes[].tags.sync_priority" if cluster.durability.is_quorum() => durability(),
         "patroni.maximum_lag_on_failover" if !is_async => durability(),
         "monitoring.etcd_port" | "monitoring.haproxy_port" if !cluster.monitoring.is_enabled() => {
             Cause::Without("monitoring.allow_from")

@@ -18,6 +18,11 @@ pub(crate) fn previous_binary() -> PathBuf {
     release("3a96dad4", "QUORATE_LAB_PREVIOUS")
 }
 
+/// Returns the program of the last release whose defaults were Patroni 4 and `durability: sync`.
+pub(crate) fn released_binary() -> PathBuf {
+    release("68cf0835", "QUORATE_LAB_RELEASED")
+}
+
 /// Returns the program of the first release with backups.
 pub(crate) fn earliest_binary() -> PathBuf {
     release("0d85876", "QUORATE_LAB_EARLIEST")

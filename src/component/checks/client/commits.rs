@@ -122,7 +122,7 @@ fn missing_standby_hint(cluster: &Cluster, leader: &NodeName, database: &Databas
         msg!(
             "`ALTER SYSTEM` overrides the standby that Patroni chooses. Run `quorate psql -- -c 'ALTER SYSTEM RESET synchronous_standby_names' -c 'SELECT pg_reload_conf()'`."
         )
-    } else if cluster.durability == Durability::SyncStrict {
+    } else if cluster.durability.is_strict() {
         msg!("Start a replica with `quorate apply`, or repair one with `quorate reinit`.")
     } else {
         msg!(
