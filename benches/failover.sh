@@ -18,7 +18,7 @@
 # (design/article.md) timings, health checks and VRRP preemption. It has no before_stop script, no redispatch and no
 # failsafe mode, and quorate cannot route its clients early. It differs from the article as follows:
 # - The versions, systemd units, PostgreSQL parameters, etcd settings and TLS are quorate's, as in the other measurement.
-# - The durability is `sync` in both measurements. The article's strict mode would also wait for a standby after each promotion.
+# - The durability is quorate's default in both measurements: `quorum-strict` instead of the article's `sync-strict`.
 # - `quorate` requests the switchover instead of patronictl. It sends the same request, but runs a checkpoint first.
 # - HAProxy checks /primary instead of /master, and checks it twice (see benches/baseline/haproxy/haproxy.cfg).
 # - keepalived uses unicast without authentication, starts as BACKUP, and checks HAProxy's monitor URI instead of `killall -0`.

@@ -13,6 +13,7 @@ nodes:
   - {name: witness01, address: 192.168.13.47, roles: [etcd]}
 vip: 192.168.13.48
 
+# The default with two database nodes.
 # While one database node is down, the leader continues alone and new commits exist on one host only.
 # With `sync-strict`, writes would stop during that time.
 durability: sync
