@@ -36,6 +36,7 @@ core=(
     shards::changes::changed_files_and_settings
     shards::changes::drift_rollbacks_and_lost_data
     shards::changes::invalid_changes
+    shards::failover::lost_disks
 )
 known=(offline core)
 for file in tests/lab/shards/*.rs; do

@@ -17,6 +17,8 @@ const DEFAULT_REGION: &str = "us-east-1";
 pub struct Backup {
     /// Where they go.
     pub repository: Repository,
+    /// Whether the repository belongs to another cluster, of which this one is a copy.
+    pub read_only: bool,
     /// How far back the cluster can be restored, in seconds; whole days.
     pub keep: u32,
     /// When the daily one begins, by the hosts' clocks: `HH:MM`.
@@ -39,6 +41,32 @@ pub struct Backup {
     pub replica_source: ReplicaSource,
     /// The settings for an S3 repository.
     pub s3: S3,
+}
+
+/// What an inventory says if the cluster takes no backups.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum WithoutBackups {
+    /// Nothing, or the cluster takes backups.
+    Unstated,
+    /// `backup: none`.
+    Chosen,
+    /// `backup.read_only`: the cluster can be restored from this repository.
+    CopyOf(Box<Backup>),
+}
+
+impl super::Cluster {
+    /// Returns the settings of the repository that the nodes can read.
+    pub fn repository(&self) -> Option<&Backup> {
+        match &self.without_backups {
+            WithoutBackups::CopyOf(source) => Some(source),
+            WithoutBackups::Unstated | WithoutBackups::Chosen => self.backup.as_ref(),
+        }
+    }
+
+    /// Returns whether the cluster has no backups although its inventory does not say so.
+    pub fn lacks_backups(&self) -> bool {
+        self.backup.is_none() && self.without_backups == WithoutBackups::Unstated && self.own_archive_method().is_none()
+    }
 }
 
 impl Backup {

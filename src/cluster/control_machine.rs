@@ -33,8 +33,12 @@ impl Cluster {
         if self.server_certificate.is_some() && own.server_certificate.is_some() {
             self.server_certificate.clone_from(&own.server_certificate);
         }
-        if let Some(file) = self.backup.as_mut().and_then(|backup| backup.s3.ca_file.as_mut())
-            && let Some(own) = own.backup.as_ref().and_then(|backup| backup.s3.ca_file.as_ref())
+        let repository = match &mut self.without_backups {
+            super::WithoutBackups::CopyOf(source) => Some(&mut **source),
+            _ => self.backup.as_mut(),
+        };
+        if let Some(file) = repository.and_then(|backup| backup.s3.ca_file.as_mut())
+            && let Some(own) = own.repository().and_then(|backup| backup.s3.ca_file.as_ref())
         {
             file.clone_from(own);
         }

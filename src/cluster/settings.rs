@@ -8,9 +8,9 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use super::{
-    Artifacts, Backup, ClusterName, Daemon, DefaultArchiveMode, EntryAddress, Firewall, Identifier, Interface,
-    Namespace, NodeName, NodeRole, OwnRoles, ParameterValue, Postgresql, Renewal, SecretSource, Timings, Tls,
-    TlsOrigin, Version, words,
+    Artifacts, Backup, ClusterName, Daemon, DefaultArchiveMode, Durability, EntryAddress, Firewall, Identifier,
+    Interface, Namespace, NodeName, NodeRole, OwnRoles, ParameterValue, Postgresql, Renewal, SecretSource, Timings,
+    Tls, TlsOrigin, Version, words,
 };
 
 /// One cluster: the inventory, read and checked.
@@ -67,6 +67,8 @@ pub struct Cluster {
     pub keepalived: Keepalived,
     /// Where backups go, if any are made.
     pub backup: Option<Backup>,
+    /// Why none are made.
+    pub without_backups: super::WithoutBackups,
     /// Whether the archiver runs without `backup`. It depends on the running cluster, not on the inventory.
     pub default_archive_mode: DefaultArchiveMode,
     /// Where downloads come from.
@@ -213,40 +215,6 @@ impl Tags {
     /// Returns `failover_priority`, or Patroni's default.
     pub fn priority(&self) -> u32 {
         self.failover_priority.unwrap_or(1)
-    }
-}
-
-words! {
-    /// What a commit waits for before the client hears of it.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-    pub enum Durability {
-        /// Nothing but the leader's disk: a failover may lose the last commits.
-        Async = "async",
-        /// One chosen standby, as long as there is one.
-        Sync = "sync",
-        /// One chosen standby, always: without one, writes wait.
-        SyncStrict = "sync-strict",
-        /// Any of the standbys, whichever is first (Patroni 4.0 and later).
-        Quorum = "quorum",
-        /// Any of the standbys, always: without one, writes wait.
-        QuorumStrict = "quorum-strict",
-    }
-}
-
-impl Durability {
-    /// Returns whether that version of Patroni has it; `synchronous_mode: quorum` came with 4.0.
-    pub fn is_known_to(self, patroni: Version) -> bool {
-        !self.is_quorum() || patroni.at_least(4, 0)
-    }
-
-    /// Returns whether any standby can confirm a commit.
-    pub const fn is_quorum(self) -> bool {
-        matches!(self, Self::Quorum | Self::QuorumStrict)
-    }
-
-    /// Returns whether commits wait while there is no standby.
-    pub const fn is_strict(self) -> bool {
-        matches!(self, Self::SyncStrict | Self::QuorumStrict)
     }
 }
 

@@ -23,6 +23,8 @@ pub struct Logs {
     pub failures: Vec<DaemonFailure>,
     /// The messages about the server that PostgreSQL keeps repeating, the most severe first.
     pub messages: Vec<RepeatedMessage>,
+    /// The seconds since a client last canceled a commit that was waiting for a standby, within the last day.
+    pub canceled_commit: Option<u64>,
 }
 
 /// A line of a log, without secrets and application data.

@@ -53,6 +53,8 @@ pub struct Status {
     pub limited_by: Phrase,
     /// How old the last backup is, in seconds, if any are made.
     pub backup_seconds: Option<u64>,
+    /// Whether the cluster has no backups although its inventory does not say so.
+    pub lacks_backups: bool,
     /// The archive backlog, if the cluster has backups and its leader responded.
     pub archive: Option<ArchiveStatus>,
     /// The use of resources on each database node that responded.

@@ -7,12 +7,12 @@ use std::rc::Rc;
 
 use super::schema::{Host, INVENTORY, field};
 use super::tree::Span;
-use super::value::{Data, NoVip, Take, Value, get, list, read, text};
+use super::value::{Data, NoBackups, NoVip, Take, Value, get, list, read, text};
 use crate::cluster::settings::{Haproxy, Keepalived};
 use crate::cluster::{
-    Artifacts, Cluster, ClusterName, DefaultArchiveMode, EntryAddress, Firewall, Migration, Node, NodeName, NodeRole,
-    OwnRoles, Pgbouncer, Pin, PinKind, Pinned, PinnedFile, Preset, Renewal, SecretName, SecretSource, Tags, Timings,
-    TlsOrigin, Vip,
+    Artifacts, Cluster, ClusterName, DefaultArchiveMode, Durability, EntryAddress, Firewall, Migration, Node, NodeName,
+    NodeRole, OwnRoles, Pgbouncer, Pin, PinKind, Pinned, PinnedFile, Preset, Renewal, SecretName, SecretSource, Tags,
+    Timings, TlsOrigin, Vip, WithoutBackups,
 };
 
 /// The default of `haproxy.health_port` in a cluster without a VIP.
@@ -47,14 +47,15 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
     for node in &mut nodes {
         node.has_pooler = pgbouncer.enabled && node.has_role(NodeRole::Proxy);
     }
-    Some(Cluster {
+    let durability = read(root, "durability");
+    let mut cluster = Cluster {
         name: read(root, "cluster").or_else(|| ClusterName::new("unnamed").ok())?,
         nodes,
         entry,
         site: read(root, "site")?,
         migrate: migration(root),
         protect: field(root, INVENTORY, "protect")?,
-        durability: field(root, INVENTORY, "durability")?,
+        durability: Durability::Sync,
         tls: field(root, INVENTORY, "tls")?,
         tls_origin: if get(root, "tls").is_some() { TlsOrigin::Inventory } else { TlsOrigin::Default },
         server_certificate: None,
@@ -74,6 +75,7 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         pgbouncer,
         keepalived,
         backup: read(root, "backup")?,
+        without_backups: read::<NoBackups>(root, "backup").map_or(WithoutBackups::Unstated, |_| WithoutBackups::Chosen),
         artifacts: artifacts(root)?,
         secrets_file: read(secrets, "file").unwrap_or_else(|| file.with_extension("secrets.yml")),
         secrets_command: read(secrets, "command")?,
@@ -82,7 +84,9 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
             .map(|name| name.key())
             .filter_map(|key| Some((key.clone(), SecretSource::take(Some(get(secrets, &key)?))?)))
             .collect(),
-    })
+    };
+    cluster.durability = durability.unwrap_or_else(|| cluster.default_durability());
+    Some(cluster)
 }
 
 /// Reads the entry address. If `vip` is missing or invalid, the remaining rules assume a VIP.

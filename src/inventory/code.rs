@@ -156,7 +156,9 @@ codes! {
     LATE_CHECKS = 407, phrase!("HAProxy detects a failure later than Patroni"),
         phrase!("Patroni replaces a failed leader when the leader lock expires after `ttl`. HAProxy marks the server as down after `check_fall` failed health checks, one every `check_interval`. Until then, HAProxy routes clients to the failed leader.");
     NO_SPARE = 408, phrase!("no spare synchronous standby"),
-        phrase!("With `durability: sync-strict`, each commit waits for `synchronous_node_count` standbys. If the cluster has only that many standbys, the failure of one stops all writes. With two database nodes, this is a warning.");
+        phrase!("With `durability: sync-strict` or `quorum-strict`, each commit waits for `synchronous_node_count` standbys. If the cluster has only that many standbys, the failure of one stops all writes. With two database nodes, this is a warning.");
+    WATCHDOG = 409, phrase!("asynchronous replication needs a decision about the watchdog"),
+        phrase!("A Patroni that hangs cannot stop PostgreSQL. With `durability: async`, the former leader then keeps acknowledging commits, which are lost when it rejoins. A watchdog resets its host first. Set `patroni.watchdog`, if only to `off`. This error stops only the commands that preview or change the configuration.");
 
     TOO_OLD = 501, phrase!("the version is too old"),
         phrase!("The oldest supported versions are etcd 3.4, Patroni 3.3, HAProxy 2.2, keepalived 2.2 and PostgreSQL 13.");

@@ -62,9 +62,9 @@ pub use secrets_file::{keys_of_secrets_file, new_secrets, new_secrets_file, plac
 pub use secrets_recovery::{
     RemainingSecrets, random_secret, remaining_secrets, with_next_authority, with_recovered_secrets,
 };
-pub use starter::{Hosts, Login, balancer_host, starter};
+pub use starter::{Hosts, Login, balancer_host, starter, starter_backups};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, WithoutBackups};
 use schema::{INVENTORY, Kind, Shaper};
 
 /// The reason for reading an inventory.
@@ -148,7 +148,7 @@ fn parse_at(
         problems.extend(rules::check(root, cluster, &refused, look));
     }
     if purpose == Purpose::Operate {
-        let tolerated = [Code::HBA_REJECT, Code::HBA_CLIENT_ADDRESS, Code::LOCKOUT, Code::SITES];
+        let tolerated = [Code::HBA_REJECT, Code::HBA_CLIENT_ADDRESS, Code::LOCKOUT, Code::SITES, Code::WATCHDOG];
         for problem in &mut problems {
             problem.is_warning |= tolerated.contains(&problem.code);
         }
@@ -157,6 +157,10 @@ fn parse_at(
     match cluster {
         Some(mut cluster) if errors.is_empty() => {
             rules::read_ca_file(&mut cluster, look);
+            // The rules have checked the repository. For everything but a restore, a copy is a cluster without backups.
+            if let Some(source) = cluster.backup.take_if(|backup| backup.read_only) {
+                cluster.without_backups = WithoutBackups::CopyOf(Box::new(source));
+            }
             let cluster = cluster.showing(root.and_then(|root| rules::chain(&root, look).ok()?));
             Ok((cluster, Diagnostics::new(shown, text, warnings)))
         }

@@ -63,7 +63,7 @@ pub(super) fn random() -> Result<String, SecretError> {
 /// Every secret of the cluster with its source.
 pub(super) fn sources(cluster: &Cluster) -> Vec<(SecretName, &SecretSource)> {
     // What backups are encrypted with is needed where there are any.
-    let of_backup = cluster.backup.iter().flat_map(|backup| match backup.repository {
+    let of_backup = cluster.repository().into_iter().flat_map(|backup| match backup.repository {
         Repository::Folder(_) => vec![SecretName::Backup],
         Repository::Bucket(_) if backup.s3.credentials == S3Credentials::Instance => vec![SecretName::Backup],
         Repository::Bucket(_) => vec![SecretName::Backup, SecretName::BackupLogin],

@@ -16,7 +16,7 @@ const OWN: &str = "format nodes vip balancer protect durability server_certifica
     postgresql.{repository,data_dir,wal_dir,parameters,hba} \
     patroni.{install,version,namespace,maximum_lag_on_failover,copy_rate,failsafe_mode,synchronous_node_count,watchdog,unit} \
     pgbouncer.{mode,primary_port,replica_port,pool_size,max_clients,query_wait_timeout,databases,unit} \
-    backup.{at,host_key,processes,archive_processes,restore_processes,archive_wait,rehearse_every,replica_source,s3} \
+    backup.{read_only,at,host_key,processes,archive_processes,restore_processes,archive_wait,rehearse_every,replica_source,s3} \
     secrets.{edit,restapi,haproxy_stats,backup_login,backup_key,sudo_password}";
 
 /// Whether the sites must agree on a key.

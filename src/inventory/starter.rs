@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::schema::{self, Host};
-use super::value::NoVip;
+use super::value::{NoBackups, NoVip};
 use crate::cluster::{ClusterName, EntryAddress, NodeName, NodeRole};
 use crate::message::Message;
 
@@ -115,4 +115,14 @@ pub fn starter(cluster: &ClusterName, hosts: &Hosts, entry: &EntryAddress, login
         .replace("{cluster}", cluster.as_str())
         .replace("{entry}", &template.replace("{value}", &scalar(&value)))
         .replace("{login}", &login.lines())
+}
+
+/// Returns the end of a starter: the section `backup` for a repository or for `none`, and otherwise an example.
+pub fn starter_backups(repository: Option<&str>) -> String {
+    let value = match repository {
+        None => "# backup:\n#   repository: /mnt/backup".to_owned(),
+        Some(text) if text.eq_ignore_ascii_case(NoBackups::WORD) => format!("backup: {}", NoBackups::WORD),
+        Some(text) => format!("backup:\n  repository: '{}'", text.replace('\'', "''")),
+    };
+    format!("{}{value}\n", include_str!("starter/backup.yml"))
 }

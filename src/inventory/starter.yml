@@ -20,7 +20,7 @@ nodes:
 # monitoring: {allow_from: [192.168.13.10]}
 firewall: close
 
-# The replication mode: sync (the default), sync-strict, quorum or async. With async, a failover can lose commits.
+# With three or more nodes, each commit waits for a standby. With `sync`, a leader without a standby commits alone, and can lose that.
 # durability: sync
 
 # Clients must use TLS. `allow` also accepts unencrypted connections.

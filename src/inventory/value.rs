@@ -52,6 +52,15 @@ impl NoVip {
     pub(super) const WORD: &str = "none";
 }
 
+/// The value of `backup: none`.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct NoBackups;
+
+impl NoBackups {
+    /// The word in the inventory.
+    pub(super) const WORD: &str = "none";
+}
+
 /// Looks a key up in a group.
 pub(super) fn get<'a>(group: Option<&'a Value>, key: &str) -> Option<&'a Value> {
     entry(group, key).map(|(_, _, value)| value)
@@ -126,7 +135,7 @@ macro_rules! single {
 }
 
 single!(bool, i64, String, PathBuf, Repository, IpAddr, Version, Result<HbaRule, Message>);
-single!(Host, NodeRole, NoVip, ReplicaSource, S3Credentials, UriStyle);
+single!(Host, NodeRole, NoBackups, NoVip, ReplicaSource, S3Credentials, UriStyle);
 single!(crate::cluster::Readers);
 single!(ClusterName, Identifier, Interface, Namespace, NodeName, ObjectName);
 single!(crate::cluster::Encoding, crate::cluster::LocaleProvider, crate::cluster::PoolMode);

@@ -158,6 +158,7 @@ impl Observation {
         let mut warnings = self.checks(context).admission(self.command).warnings;
         if self.command == Command::Apply {
             warnings.extend(plan::releases::restriction_warning(context.cluster, &self.cluster_state));
+            warnings.extend(crate::component::pgbackrest::missing_backups(context.cluster));
         }
         if matches!(self.command, Command::Apply | Command::MinorUpgrade) {
             warnings.extend(plan::untested_versions(context.cluster, &self.desired, &self.hosts));

@@ -213,7 +213,16 @@ pub(super) fn switchover(
     for note in routes::emptied_by_switchover(cluster, state, leader, expected) {
         effect = Message::clauses([effect, note]);
     }
-    let slots = state.databases.get(leader).map(|database| postgresql::local_slots(cluster, database));
+    let slots = state.databases.get(leader).map(|database| {
+        let (mut local, logical) =
+            (postgresql::local_slots(cluster, database), postgresql::undeclared_slots(cluster, database));
+        let replicas = state.databases.iter().filter(|(name, _)| *name != leader && to.is_none_or(|to| to == *name));
+        // `change.slot_sync` keeps a replica without such a copy from being promoted.
+        let copied: Vec<_> =
+            logical.iter().filter(|slot| replicas.clone().any(|(_, one)| slot.is_copied_to(one))).collect();
+        local.retain(|name| !copied.iter().any(|slot| slot.name == *name));
+        local
+    });
     if let Some(slots) = slots.filter(|slots| !slots.is_empty()) {
         let note = msg!(
             "these replication slots are not in `postgresql.slots` and stay on {leader}: {slots}",

@@ -220,7 +220,7 @@ impl<'a> Tolerance<'a> {
         })
     }
 
-    /// With `sync-strict`, a standby must remain besides the one that is isolated or promoted.
+    /// In a strict mode, a standby must remain besides the one that is isolated or promoted.
     fn blocked_commits(&self, node: &NodeName) -> Option<Finding> {
         let needed = match self.drill {
             Drill::IsolateStandby => 1,
@@ -229,7 +229,10 @@ impl<'a> Tolerance<'a> {
         };
         let eligible = self.standbys().filter(|standby| !standby.tags.nosync && standby.name != *node).count();
         (self.cluster.durability.is_strict() && eligible < needed).then(|| {
-            let text = msg!("with `durability: sync-strict`, commits would wait for as long as {node} is down");
+            let text = msg!(
+                "with `durability: {mode}`, commits would wait for as long as {node} is down",
+                mode = self.cluster.durability
+            );
             Finding::down("change.candidate", node, text)
                 .remedy(msg!("Add another database node to the inventory and run `quorate apply` first."))
         })

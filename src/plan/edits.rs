@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{HBA_FILE, PlanInputs, host};
-use crate::cluster::{Secrets, Tls};
+use crate::cluster::{Durability, Secrets, Tls};
 use crate::component::masking;
 
 /// The values of an inventory by key, as `inventory::flatten` returns them. The items of a list each end with a line break.
@@ -61,6 +61,10 @@ impl Edits {
     ) -> Self {
         let former = host::applied(situation.hosts).and_then(|applied| read(&applied.inventory));
         let Some((mut former, mut new)) = former.zip(read(inventory)) else { return Self::default() };
+        // The default of `durability` depends on the nodes and on the release.
+        new.insert("durability".to_owned(), situation.cluster.durability.to_string());
+        let applied = host::applied(situation.hosts).and_then(|applied| Durability::of_settings(&applied.settings));
+        former.entry("durability".to_owned()).or_insert(applied.unwrap_or(situation.cluster.durability).to_string());
         // Without the key `tls`, the secrets decide whether TLS is on.
         new.insert("tls".to_owned(), situation.cluster.tls.to_string());
         if !super::protection::has_certificates(situation) {

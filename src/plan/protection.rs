@@ -112,7 +112,7 @@ pub(super) fn disables_tls(situation: PlanInputs<'_>) -> bool {
 }
 
 fn backups(situation: PlanInputs<'_>, plan: &Plan, difference: &Difference, edits: &Edits) -> Vec<Message> {
-    if situation.cluster.backup.is_none() && has_file(situation, component::pgbackrest::CONFIGURATION) {
+    if situation.cluster.backup.is_none() && has_file(situation, component::pgbackrest::PROGRAM) {
         return vec![msg!(
             "disables backups: no further backup is taken and no WAL reaches the repository, so later changes cannot be restored; the existing backups are not deleted"
         )];

@@ -111,7 +111,10 @@ fn outages(cluster: &Cluster, state: &ClusterState, name: &NodeName) -> Vec<Mess
     let no_entry = is_only_entry
         .then(|| msg!("clients cannot connect while {name} is down, because no other proxy can take over"));
     let no_standby = is_only_standby.then(|| {
-        msg!("writes block while {name} is down, because `durability: sync-strict` has no other synchronous standby")
+        msg!(
+            "writes block while {name} is down, because `durability: {mode}` has no other synchronous standby",
+            mode = cluster.durability
+        )
     });
     no_entry.into_iter().chain(no_standby).collect()
 }

@@ -114,7 +114,7 @@ pub(super) fn other_packages(cluster: &Cluster, node: &Node) -> Vec<(ComponentNa
         packages.push((ComponentName::PgbouncerRw, pgbouncer::PACKAGE.to_owned()));
     }
     if node.runs(ComponentName::Postgresql) {
-        packages.extend(cluster.backup.as_ref().map(|_| (ComponentName::Pgbackrest, "pgbackrest".to_owned())));
+        packages.extend(cluster.repository().map(|_| (ComponentName::Pgbackrest, "pgbackrest".to_owned())));
         let newest = cluster.postgresql.version.filter(|major| *major == tested::POSTGRESQL.newest.major());
         let servers = newest.into_iter().flat_map(platform::server_packages);
         packages.extend(servers.map(|package| (ComponentName::Postgresql, package)));

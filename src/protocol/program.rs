@@ -11,8 +11,11 @@ pub const INSTALLED: &str = "/opt/quorate/node/program.py";
 /// The code that imports the modules from memory.
 pub const LOADER: &str = include_str!("../../node/quorate_node/loader.py");
 
-/// The module of the service for replication slots.
-pub const SLOT_SERVICE: &str = include_str!("../../node/quorate_node/patroni/slots.py");
+/// The modules of the service for replication slots.
+pub const SLOT_SERVICE: &str = concat!(
+    include_str!("../../node/quorate_node/patroni/slots.py"),
+    include_str!("../../node/quorate_node/patroni/slot_copies.py")
+);
 
 macro_rules! files {
     ($($name:literal,)*) => { &[$(($name, include_str!(concat!("../../node/quorate_node/", $name, ".py")))),*] };
@@ -40,6 +43,7 @@ const FILES: &[(&str, &str)] = files![
     "backup/trial",
     "checks/__init__",
     "checks/archive_probe",
+    "checks/canceled_commits",
     "checks/client",
     "checks/guards",
     "checks/log_causes",
@@ -113,6 +117,7 @@ const FILES: &[(&str, &str)] = files![
     "patroni/delayed",
     "patroni/edit",
     "patroni/members",
+    "patroni/slot_copies",
     "patroni/slots",
     "pgbackrest/__init__",
     "pgbackrest/access",
@@ -121,6 +126,7 @@ const FILES: &[(&str, &str)] = files![
     "pgbackrest/gaps",
     "pgbackrest/mark_store",
     "pgbackrest/new_replica",
+    "pgbackrest/owner",
     "pgbackrest/push",
     "pgbackrest/records",
     "pgbackrest/replica",

@@ -235,15 +235,18 @@ const SCRAPED: &[Alert] = &[
 
 /// Returns the rule about the synchronous standby, unless replication is asynchronous.
 const fn standby(durability: Durability) -> Option<Alert> {
-    const SYNC: &str = "sum by (cluster) (patroni_sync_standby{CLUSTER}) == 0";
-    const QUORUM: &str = "sum by (cluster) (patroni_quorum_standby{CLUSTER}) == 0";
-    const NO_FAILOVER: &str = "The cluster has no synchronous standby, so it cannot fail over.";
+    // In a strict mode, a standby keeps its role while it is disconnected.
+    const SYNC: &str = "sum by (cluster) (patroni_sync_standby{CLUSTER} * patroni_postgres_streaming{CLUSTER}) == 0";
+    const QUORUM: &str =
+        "sum by (cluster) (patroni_quorum_standby{CLUSTER} * patroni_postgres_streaming{CLUSTER}) == 0";
+    let query = if durability.is_quorum() { QUORUM } else { SYNC };
     match durability {
         Durability::Async => None,
-        Durability::Sync => Some(warning(NO_STANDBY, 5, SYNC, NO_FAILOVER)),
-        Durability::Quorum | Durability::QuorumStrict => Some(warning(NO_STANDBY, 5, QUORUM, NO_FAILOVER)),
-        Durability::SyncStrict => {
-            Some(critical(NO_STANDBY, 1, SYNC, "The cluster has no synchronous standby, so commits wait."))
+        Durability::Sync | Durability::Quorum => {
+            Some(warning(NO_STANDBY, 5, query, "The cluster has no synchronous standby, so it cannot fail over."))
+        }
+        Durability::SyncStrict | Durability::QuorumStrict => {
+            Some(critical(NO_STANDBY, 1, query, "The cluster has no synchronous standby, so commits wait."))
         }
     }
 }

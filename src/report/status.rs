@@ -57,9 +57,9 @@ pub(super) fn places(status: &Status) -> Vec<(Phrase, Message)> {
         [] => msg!("no node is safe to reboot now"),
         names => msg!("safe to reboot, one at a time: {nodes}", nodes = names.join(", ")),
     };
-    let backup = status
-        .backup_seconds
-        .map(|seconds| (phrase!("backup"), msg!("the last backup is {age} old", age = age(seconds))));
+    let last_backup = status.backup_seconds.map(|seconds| msg!("the last backup is {age} old", age = age(seconds)));
+    let no_backups = status.lacks_backups.then(|| msg!("NO BACKUPS; set `backup.repository`, or `backup: none`"));
+    let backup = last_backup.or(no_backups).map(|text| (phrase!("backup"), text));
     // What it restarts or pauses looks like a fault.
     let run = status.run.as_ref().map(|run| {
         let since = run.since.get(11..19).unwrap_or(&run.since);

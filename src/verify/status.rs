@@ -88,6 +88,7 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
         can_lose: least.map(|(hosts, _)| hosts),
         limited_by: least.map_or(Phrase::EMPTY, |(_, why)| why),
         backup_seconds: state.leader.as_ref().and_then(|leader| pgbackrest::age_of_last(answers.get(leader)?)),
+        lacks_backups: cluster.lacks_backups(),
         archive: state.leader.as_ref().and_then(|leader| pgbackrest::archive_status(cluster, leader, &answers)),
         resources: answers
             .iter()

@@ -114,7 +114,9 @@ postgresql:
   pg_ident: &ident
     # Patroni's local replication connection needs no password.
     - 'quorate postgres replicator'
-  pg_hosts: []
+  # Patroni's validation rejects an empty list here and in `rewind`.
+  pg_hosts:
+    - '# no entries'
   # From Patroni 5 on, the variant for a member's role replaces each of these lists, and overrides `parameters`.
 {%- for role in ["primary", "replica", "standby_leader"] %}
   pg_hba_{{ role }}: *hba
@@ -122,7 +124,8 @@ postgresql:
   pg_hosts_{{ role }}: []
   parameters_{{ role }}: {}
 {%- endfor %}
-  rewind: []
+  rewind:
+    - 'progress'
   callbacks: {}
   recovery_conf: {}
   bin_name: {}

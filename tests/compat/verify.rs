@@ -90,7 +90,7 @@ fn only_the_changes_of_a_release_are_accepted() {
     assert_eq!(warnings(&Bench::new(), &earlier, &world, 1), all, "a file was edited on the host");
 
     let mut edited = Bench::new();
-    edited.operator.inventory.push_str("durability: async\n");
+    edited.operator.inventory.push_str("durability: sync\n");
     assert_eq!(warnings(&edited, &earlier, &world, 0), all);
     for name in [SecretName::HaproxyStats, SecretName::Certificates] {
         let mut rotated = Bench::new();

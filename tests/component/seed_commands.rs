@@ -97,11 +97,11 @@ const PROOFS: &[(&str, Proof)] = &[
         _ => w.package("python3") && w.builds(Daemon::Patroni, "python3-pip"),
     }),
     ("pip3 install --upgrade setuptools", |w| w.platform.python() != "/usr/libexec/platform-python"),
-    ("pip3 install python-etcd", |_| include_str!("../../templates/build/patroni-4.1.6.txt").contains("python-etcd==")),
+    ("pip3 install python-etcd", |_| include_str!("../../templates/build/patroni-5.0.0.txt").contains("python-etcd==")),
     ("dnf -y install python3-psycopg2", |w| !w.package("python3-psycopg2")),
     ("pip3 install patroni[etcd]", |w| {
         w.link("/usr/local/bin/patroni")
-            && w.node.programs.iter().any(|program| program.root == "/opt/quorate/patroni-4.1.6")
+            && w.node.programs.iter().any(|program| program.root == "/opt/quorate/patroni-5.0.0")
     }),
     ("vi /etc/systemd/system/patroni.service", |w| w.file("/etc/systemd/system/patroni.service")),
     ("systemctl enable patroni", |w| w.service("patroni.service") && w.node.masked == ["postgresql-13.service"]),

@@ -20,6 +20,7 @@ pub(crate) mod guarded;
 pub(crate) mod held;
 pub(crate) mod kills;
 pub(crate) mod logins;
+pub(crate) mod lost_disks;
 pub(crate) mod nodes;
 pub(crate) mod normalized;
 pub(crate) mod operations;

@@ -227,7 +227,7 @@ pub(crate) fn five_nodes() {
 const PACKAGES: &str = "
 durability: async
 etcd: {install: package}
-patroni: {install: package}
+patroni: {install: package, watchdog: off}
 haproxy: {install: package}
 keepalived: {install: package}
 ";

@@ -9,7 +9,7 @@ import shutil
 import tempfile
 
 from ..common.texts import Refusal
-from ..pgbackrest import chain, repository
+from ..pgbackrest import chain, owner, repository
 from ..pgbackrest import client as pgbackrest
 from ..pgbackrest.records import role
 from ..postgresql import sql, wal
@@ -92,6 +92,7 @@ def preview(site: Site) -> Expiry:
 def expire(site: Site, name: str, confirmed: list[str]) -> Expiry:
     """Deletes the chosen backups, and the WAL that only they need. The failed attempts since the preview need no confirmation."""
     with take.backup_lock(site, wait=True), pgbackrest.accepting_corrupt_pages():
+        owner.require(site)
         expiry, files = choose(site), chain.Repository(site)
         if not expiry["kept"] or any(files.has_manifest(label) for label in expiry["deleted"] if label not in confirmed):
             raise OSError("the backups have changed since they were listed")

@@ -9,7 +9,7 @@ import time
 from datetime import datetime, timedelta
 
 from ..common import texts
-from ..pgbackrest import access, gaps, repository, rescue, site_mark, spool, unarchived
+from ..pgbackrest import access, gaps, owner, repository, rescue, site_mark, spool, unarchived
 from ..pgbackrest.records import Records, Row, role
 from ..postgresql.psql import SqlError
 from . import take
@@ -33,6 +33,15 @@ def run_due(site: Site, settings: Settings, arguments: list[str]) -> int:
 
 def archive_and_back_up(site: Site, settings: Settings) -> None:
     own, records = role(site), Records(site, settings["repository"])
+    try:
+        # An error of the repository is left to the backup, which reports it better.
+        with repository.exit_if_hung(repository.RESPONSE_LIMIT), contextlib.suppress(OSError):
+            owner.require(site)
+    except texts.Refusal as refusal:
+        if own is not None and own.is_leader:
+            records.create_table()
+            records.fail(str(refusal))
+        raise
     if own is None and spool.Postmaster(site).is_running():
         # The server is starting or stopping, and its role is unknown.
         unarchived.separate_all(site, unarchived.kept(site))
@@ -44,7 +53,7 @@ def archive_and_back_up(site: Site, settings: Settings) -> None:
     elif own.is_archiving:
         site_mark.require_current(site)
         records.create_table()
-        with take.backup_lock(site, wait=False) as is_held:
+        with owner.showing_activity(site), take.backup_lock(site, wait=False) as is_held:
             if is_held:
                 back_up_if_due(site, records, settings["at"])
 

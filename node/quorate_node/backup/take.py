@@ -10,7 +10,7 @@ import sys
 
 from ..common import texts
 from ..common.texts import Refusal
-from ..pgbackrest import chain, gaps, repository, site_mark, spool
+from ..pgbackrest import chain, gaps, owner, repository, site_mark, spool
 from ..pgbackrest import client as pgbackrest
 from ..pgbackrest.records import Records, role
 from ..postgresql.psql import SqlError
@@ -39,6 +39,8 @@ def take_on_request(site: Site, settings: Settings, kind: str) -> str | None:
     if not own.is_archiving:
         raise Refusal("archiving_off")
     site_mark.require_current(site)
+    with repository.exit_if_hung(repository.RESPONSE_LIMIT), contextlib.suppress(OSError):
+        owner.require(site)
     records = Records(site, settings["repository"])
     records.create_table()
     with backup_lock(site, wait=True):
@@ -156,6 +158,7 @@ def expire(site: Site, records: Records, options: list[str]) -> None:
     # Without the record of a demoted node, the finding is late by one backup.
     with contextlib.suppress(repository.Locked, SqlError):
         try:
+            owner.require(site)
             info = pgbackrest.info(site, seconds=repository.RESPONSE_LIMIT)
             # `info` lists no backup if it cannot read the repository.
             keeps_intact_backup = not info.backups or (info.backups[-1].is_corrupt and info.has_intact_backup)

@@ -13,8 +13,7 @@ from ..pgbackrest.site import Site
 READ_LIMIT = 60
 # pgBackRest repeats a failed connection for this many seconds, and only then reports the reason.
 IO_TIMEOUT = 10
-# The options that say where a repository is, and those that name another file which may be staged.
-LOCATION = ("repo1-type", "repo1-path", "repo1-s3-endpoint", "repo1-s3-bucket", "repo1-sftp-host")
+# The options that name another file which may be staged.
 FILES = ("repo1-sftp-private-key-file", "repo1-storage-ca-file")
 
 
@@ -50,7 +49,7 @@ def try_staged(live: Site, name: str) -> str | None:
     """
     os.environ["PGBACKREST_IO_TIMEOUT"] = str(IO_TIMEOUT)
     new = Site(live.node, live.bin_dir, staged(live.configuration), live.state)
-    is_moved = any(new.options.get(option) != live.options.get(option) for option in LOCATION)
+    is_moved = new.location != live.location
     # An outage of the repository must not block other changes.
     if not is_moved and new.options.get("repo1-cipher-pass") == live.options.get("repo1-cipher-pass") and not is_readable(live):
         return None

@@ -22,7 +22,7 @@ FIELDS = ("DETAIL", "HINT", "CONTEXT", "STATEMENT", "QUERY", "LOCATION")
 NOT_POSTGRESQL = re.compile(r"\S+ [\d:]+,\d+ [A-Z]+: |[\w.]+(?:Error|Exception): |(?:pg_\w+|initdb|psql): ")
 
 # Patroni logs the output of pg_rewind and of a single-user recovery behind this header.
-CAPTURED_OUTPUT = re.compile(r"^\S+ [\d:]+,\d+ INFO:  stderr=")
+CAPTURED_OUTPUT = re.compile(r"^\S+ [\d:]+,\d+ INFO: (?: stderr=|pg_rewind: )")
 
 TIMESTAMP = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d"
 
@@ -43,9 +43,9 @@ class Entry:
         return "RAISE" in self.context or "PL/" in self.context.replace("PL/pgSQL", "")
 
 
-def journal(options: list[str], limit: int, seconds: float) -> tuple[list[Entry], bool]:
+def journal(options: list[str], limit: int, seconds: float, *, all_boots: bool = False) -> tuple[list[Entry], bool]:
     """Returns the newest `limit` bytes of this boot's selected entries, oldest first, and whether older ones were left out."""
-    command = ["journalctl", "--quiet", "--reverse", "--boot", "--all", "--no-hostname", "--output=short-unix", *options]
+    command = ["journalctl", "--quiet", "--reverse", "--all", "--no-hostname", "--output=short-unix", *([] if all_boots else ["--boot"]), *options]
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as child:
         timer = threading.Timer(seconds, child.kill)
         timer.start()
@@ -161,13 +161,19 @@ class ServerLog:
                     message.context = rest
         return entries
 
-    def collected(self, limit: int) -> list[Entry]:
-        """Returns the newest messages in the current file of `logging_collector`."""
+    def collected(self, limit: int, containing: list[str] | None = None) -> list[Entry]:
+        """Returns the newest messages in the current file of `logging_collector`, or the last ones with one of these texts."""
         files = dict(re.findall(r"(?m)^(\w+) (.+)$", self.read("current_logfiles", 8192)[0]))
         kind = next((kind for kind in ("jsonlog", "csvlog", "stderr") if kind in files), None)
         if not kind:
             return []
         text, modified = self.read(files[kind], limit)
+        newest = 0.0
+        if containing:
+            # The time of the file's last message is needed for the time zone.
+            newest = max(map(local_time, text[-LONGEST_LINE:].split("\n")))
+            hits = sorted(hit for hit in map(text.rfind, containing) if hit >= 0)
+            text = "\n".join(text[text.rfind("\n", 0, hit) + 1 : hit + LONGEST_LINE].rpartition("\n")[0] for hit in hits)
         if kind == "stderr":
             entries = self.parse([Entry(local_time(line), line) for line in text.split("\n")])
         else:
@@ -176,7 +182,7 @@ class ServerLog:
                 for at, severity, backend, message, context, statement in records(kind, text)
             ]
         # The timestamps are in `log_timezone`, whose offset is a multiple of 15 minutes. The last one is the time of the last write.
-        newest = max((entry.at for entry in entries), default=0)
+        newest = max([newest, *(entry.at for entry in entries)])
         offset = round((modified - newest) / 900) * 900
         for entry in entries:
             entry.at = entry.at + offset if entry.at else modified if not newest else 0

@@ -45,15 +45,15 @@ def runs_postgresql(status: Any) -> bool:
 
 def collect(query: LogQuery, answer: Callable[[str], Any], seconds: int) -> object:
     """`answer` waits for another query of the probe, and returns its value, or None if it has failed."""
-    messages, failures = [], []
+    messages, failures, canceled = [], [], None
     if query["messages"]:
-        from . import log_messages
+        from . import canceled_commits, log_messages
 
-        messages = log_messages.collect(seconds)
+        messages, canceled = log_messages.collect(seconds), canceled_commits.seconds_since_last(seconds / 2)
     for service in query["services"]:
         if not works(service, answer):
             from . import log_failures
 
             status = answer("patroni") if service == "patroni" else None
             failures.append(log_failures.collect(service, runs_postgresql(status) if status else None, seconds))
-    return {"failures": [failure for failure in failures if failure], "messages": messages}
+    return {"failures": [failure for failure in failures if failure], "messages": messages, "canceled_commit": canceled}

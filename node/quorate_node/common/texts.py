@@ -41,8 +41,8 @@ TEXTS = {
     "backup_done": Text("backup completed (type {kind})"),
     "other_cluster": Text(
         "backup repository {repository} contains backups of another cluster that is also named {cluster}",
-        "If the other cluster is still running, or you do not need its data, choose another `backup.repository`. If that cluster is "
-        "lost, run `quorate restore --latest` to replace the data of this cluster with its data.",
+        "If that cluster is lost, run `quorate restore --latest` to replace the data of this cluster with its data. To make a copy of "
+        "it, set `backup.read_only: yes`. Otherwise, choose another `backup.repository`.",
     ),
     "wrong_passphrase": Text(
         "the backups in {repository} are encrypted with a different `backup_passphrase`",
@@ -137,10 +137,21 @@ TEXTS = {
         "no backup can be recovered, because the WAL that was written during the oldest one is damaged or missing",
         "Repair the archive. If the cluster is running, run `quorate backup now`.",
     ),
-    "former_cluster": Text(
-        "this is the data of the former cluster {cluster}; that cluster must never run again, because both would write to the same "
-        "backup repository",
+    "former_cluster": Text("this is the data of the former cluster {cluster}, whose backup repository this cluster takes over"),
+    "copied_cluster": Text("this is a copy of the cluster {cluster}; it does not write to the backup repository"),
+    "owner_is_running": Text(
+        "another cluster named {cluster} is still writing to the backup repository",
+        "To make a copy of it, set `backup.read_only: yes` and run `quorate apply` first. To replace it, stop it first.",
     ),
+    "repository_taken": Text(
+        "another cluster was restored from the backup repository and has taken it over, so this cluster archives no WAL",
+        "Stop this cluster if that one has replaced it. Otherwise, set another `backup.repository` and run `quorate apply`.",
+    ),
+    "repository_of_original": Text(
+        "this cluster is a copy, and the backup repository belongs to the original",
+        "Set `backup.read_only: yes` again, or set another `backup.repository`. Then run `quorate apply`.",
+    ),
+    "repository_not_own": Text("the backup repository belongs to another cluster", "Run `quorate verify` to see the next step."),
     "other_timelines": Text(
         "the archive also has WAL on other timelines, which this restore does not follow: {timelines}; `--timeline` selects one",
     ),

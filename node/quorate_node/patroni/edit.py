@@ -1,8 +1,10 @@
-"""Changes a part of patroni.yml between two runs of `quorate apply`, which renders the same text from the host's state."""
+"""Changes Patroni's configuration between two runs of `quorate apply`, which renders the same patroni.yml from the host's state."""
 
 from __future__ import annotations
 
+import json
 import os
+import subprocess
 
 from ..common import systemd
 from ..common.files import sync_directory
@@ -29,3 +31,11 @@ def change_and_reload(change: Callable[[str], str]) -> None:
         sync_directory(os.path.dirname(path))
     if not systemd.stopped(["patroni.service"]):
         systemd.perform({"unit": "patroni.service", "action": "reload"}, 30)
+
+
+def edit_configuration(patch: dict[str, object]) -> None:
+    """patronictl writes to etcd itself, so it needs no running Patroni."""
+    command = ["/usr/local/sbin/patronictl", "edit-config", "--force", "--quiet", "--apply", "-"]
+    result = subprocess.run(command, input=json.dumps(patch), capture_output=True, encoding="utf-8", errors="replace", cwd="/")
+    if result.returncode != 0:
+        raise OSError(result.stderr.strip() or "patronictl failed")

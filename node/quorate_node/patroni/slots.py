@@ -3,10 +3,10 @@
 quorate tells Patroni to ignore all unknown slots, so that it never drops a slot of a user. This program does the
 cleanup that is still needed, and protects the primary from the slots of absent members. On PostgreSQL 17 and later it
 also keeps logical consumers from getting ahead of the standbys. It records a consumer that was ahead at a promotion.
-design/replication-slots.md explains each task.
+`slot_copies.py` has the tasks for the logical slots that are not in the inventory. design/replication-slots.md explains each task.
 
-The program reads Patroni's configuration file and its local copy of the dynamic configuration. It does not contact other
-nodes. It imports no other module of the package, so that its checksum decides when the service must restart.
+The program reads Patroni's configuration file and its local copy of the dynamic configuration. The checksum of
+these two modules decides when the service must restart.
 """
 
 from __future__ import annotations
@@ -16,7 +16,6 @@ import os
 import re
 import socket
 import struct
-import subprocess
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -27,7 +26,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from ..postgresql.installation import Installation
+from ..postgresql.sql import control_data
+from . import slot_copies
 from .configuration import read
+from .members import is_standby
 
 # A member counts as absent when its slot has been inactive for this many seconds.
 ABSENT_SECONDS = 60
@@ -68,8 +71,12 @@ SELECT json_build_object(
     'next_xid', pg_snapshot_xmax(pg_current_snapshot())::text::numeric,
     'synchronous', current_setting('synchronous_standby_names'),
     'awaited', current_setting('synchronized_standby_slots', true),
+    'sender', (SELECT ARRAY[sender_host, sender_port::text] FROM pg_stat_wal_receiver WHERE sender_host IS NOT NULL),
+    'can_copy', current_setting('server_version_num')::int >= 160000
+        AND current_setting('sync_replication_slots', true) IS DISTINCT FROM 'on',
+    'can_decode', coalesce(current_setting('effective_wal_level', true), current_setting('wal_level')) = 'logical',
     'slots', (SELECT coalesce(json_agg(json_build_object(
-        'name', s.slot_name, 'database', s.database, 'pid', s.active_pid,
+        'name', s.slot_name, 'database', s.database, 'plugin', s.plugin, 'pid', s.active_pid,
         'streaming', coalesce(r.state = 'streaming', false),
         'requested', (SELECT substring(query FROM '(?i) LOGICAL +([0-9A-F]{1,8}/[0-9A-F]{1,8})')::pg_lsn - '0/0'
             FROM pg_stat_activity a WHERE a.pid = r.pid),
@@ -179,6 +186,7 @@ class Slot:
     position: int
     # The position in the START_REPLICATION command of a connected logical consumer.
     requested: int | None = None
+    plugin: str | None = None
 
 
 @dataclass(frozen=True)
@@ -196,6 +204,11 @@ class Server:
     slots: dict[str, Slot]
     # On a primary, the position at which it was promoted.
     promoted_at: int | None = None
+    # The host and port that a replica streams from.
+    sender: list[str] | None = None
+    # Whether a replica can create logical slots, and PostgreSQL does not synchronize them itself.
+    can_copy: bool = False
+    can_decode: bool = False
 
     @classmethod
     def parse(cls, text: str) -> Server:
@@ -215,6 +228,7 @@ class Configuration:
     # Whether synchronized_standby_slots is set in the inventory. This program then does not change it.
     awaited_is_fixed: bool
     nofailover: bool
+    is_standby_cluster: bool
 
     @classmethod
     def parse(cls, dynamic: dict[str, Any], nofailover: object) -> Configuration:
@@ -232,7 +246,8 @@ class Configuration:
             else:
                 kinds[name] = Kind.MEMBER if entry.get("member") else Kind.USER
         parameters = (dynamic.get("postgresql") or {}).get("parameters") or {}
-        return cls(kinds, mirrors, "synchronized_standby_slots" in parameters, str(nofailover).lower() in ("true", "yes", "on"))
+        is_tagged = str(nofailover).lower() in ("true", "yes", "on")
+        return cls(kinds, mirrors, "synchronized_standby_slots" in parameters, is_tagged, is_standby(dynamic))
 
 
 def lsn(position: int) -> str:
@@ -253,7 +268,7 @@ def beat() -> None:
 
 def awaited_slots(server: Server, configuration: Configuration) -> str:
     """Returns the value for synchronized_standby_slots: the slots of the standbys that Patroni may promote."""
-    if server.standby or not configuration.mirrors:
+    if server.standby or not (configuration.mirrors or slot_copies.undeclared(server, configuration)):
         return ""
     members = [slot for name, slot in sorted(server.slots.items()) if configuration.kinds.get(name) is Kind.MEMBER and not slot.lost]
     # Patroni derives a slot name from a member name in the same way.
@@ -291,10 +306,15 @@ class Maintainer:
         self.threads = ThreadPoolExecutor(max_workers=256)
         self.running: dict[str, Future[None]] = {}
         self.errors: dict[str, str] = {}
+        self.copies = slot_copies.SlotCopies(self)
+
+    def connect(self, database: str | None, *, replication: bool = False, seconds: int = TIMEOUT_SECONDS) -> Connection:
+        """Opens a session in the database of a slot."""
+        return Connection(self.socket_path, database or "postgres", replication=replication, seconds=seconds)
 
     def execute(self, statement: str, database: str | None = None, *, replication: bool = False, seconds: int = TIMEOUT_SECONDS) -> None:
         """Runs a statement in a new session. An open session would block DROP DATABASE."""
-        with closing(Connection(self.socket_path, database or "postgres", replication=replication, seconds=seconds)) as connection:
+        with closing(self.connect(database, replication=replication, seconds=seconds)) as connection:
             connection.query(statement)
 
     def drop(self, server: Server, slot: Slot, reason: str) -> None:
@@ -308,7 +328,7 @@ class Maintainer:
             seconds = TIMEOUT_SECONDS + (position - slot.restart) // BYTES_PER_SECOND
             self.execute(f"SELECT pg_replication_slot_advance('{slot.name}', '{lsn(position)}')", slot.database, seconds=seconds)
 
-    def follow(self, slot: Slot, source: Slot) -> None:
+    def follow(self, slot: Slot, source: Slot | slot_copies.Original) -> None:
         """Moves a logical slot to the position of another one, if that is cheap or releases WAL.
 
         Each call reads all WAL from restart_lsn, which stays at the start of the oldest open write transaction.
@@ -323,7 +343,7 @@ class Maintainer:
         only after later ones have ended too, and leaves out the changes until then without an error.
         """
         seconds = TIMEOUT_SECONDS + (slot.position - slot.restart) // BYTES_PER_SECOND
-        with closing(Connection(self.socket_path, slot.database or "postgres", seconds=seconds)) as connection:
+        with closing(self.connect(slot.database, seconds=seconds)) as connection:
             connection.query("SET lc_messages = 'C'; SET client_min_messages = debug1")
             copy = f"pg_copy_logical_replication_slot('{slot.name}', 'quorate_trial_' || pg_backend_pid(), true)"
             name = connection.query(f"SELECT (pg_replication_slot_advance(slot_name, lsn)).slot_name FROM {copy}")
@@ -336,8 +356,8 @@ class Maintainer:
         wanted = awaited_slots(server, configuration)
         if server.awaited in (None, wanted) or configuration.awaited_is_fixed:
             return
-        # Without mirrors, only a value that this program has set is removed.
-        if configuration.mirrors or any(kind is Kind.MIRROR for kind, _ in self.read_history().values()):
+        # Without logical slots, only a value that this program has set is removed.
+        if configuration.mirrors or self.copies.path.exists() or any(kind is Kind.MIRROR for kind, _ in self.read_history().values()):
             change = f"SET synchronized_standby_slots = '{wanted}'" if wanted else "RESET synchronized_standby_slots"
             self.execute(f"ALTER SYSTEM {change}")
             self.execute("SELECT pg_reload_conf()")
@@ -397,15 +417,20 @@ class Maintainer:
             # The server was promoted. The consumer has confirmed everything up to the mirror's position.
             self.followers.discard(slot.name)
             self.advance(slot, mirror.position)
-        if not slot.failover:
-            # An active slot cannot be altered. The consumer reconnects; if it is quicker, the next round tries again.
-            # A newer connection stays, because `check_consumers` would take its successor for the first one.
-            known = f"slot_name = '{slot.name}' AND active_pid = {slot.pid or 0}"
-            self.execute(f"SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE {known}")
-            self.execute(f'ALTER_REPLICATION_SLOT "{slot.name}" (FAILOVER true)', slot.database, replication=True, seconds=5)
-            log(f"Replication slot {slot.name} now waits for the standbys")
-        else:
+        if slot.failover:
             self.follow(mirror, slot)
+        else:
+            self.make_failover_slot(slot)
+
+    def make_failover_slot(self, slot: Slot) -> None:
+        """Makes a slot on the primary wait for the standbys."""
+        # An active slot cannot be altered. The consumer reconnects; if it is quicker, the next round tries again.
+        # A newer connection stays, because `check_consumers` would take its successor for the first one.
+        # A session that reads the slot with SQL releases it after each call.
+        known = f"active_pid IN (SELECT pid FROM pg_stat_replication) AND slot_name = '{slot.name}' AND active_pid = {slot.pid or 0}"
+        self.execute(f"SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE {known}")
+        self.execute(f'ALTER_REPLICATION_SLOT "{slot.name}" (FAILOVER true)', slot.database, replication=True, seconds=5)
+        log(f"Replication slot {slot.name} now waits for the standbys")
 
     def check_copies(self, server: Server, configuration: Configuration) -> None:
         """Notices a promotion before Patroni has copied a mirror. Patroni then creates it at the end of the WAL."""
@@ -421,14 +446,14 @@ class Maintainer:
 
     def leader_can_decode(self) -> bool:
         """Returns whether the leader can have logical slots. Only a standby's pg_control has the leader's wal_level."""
-        command = [f"{read('postgresql', 'bin_dir')}/pg_controldata", str(self.data)]
-        output = subprocess.run(command, capture_output=True, check=False, env={"LC_ALL": "C"}).stdout
-        return re.search(rb"^wal_level setting: +logical$", output, re.MULTILINE) is not None
+        control = control_data(Installation(read("postgresql", "bin_dir"), 0), str(self.data))
+        return control["wal_level setting"] == "logical"
 
     def check_consumers(self, server: Server, configuration: Configuration) -> None:
         """Notices a consumer whose first request after a promotion is for a position that only the former leader had reached."""
         if server.standby:
             self.unconnected = {name for name, kind in configuration.kinds.items() if kind is Kind.USER}
+            self.unconnected |= slot_copies.undeclared(server, configuration).keys()
             return
         for name in self.unconnected & server.slots.keys():
             slot = server.slots[name]
@@ -503,7 +528,8 @@ class Maintainer:
             if slot is not None and kind is Kind.MIRROR and removed and time.time() - removed > RELISTING_SECONDS and not server.standby:
                 self.unlisted_since[name] = earlier.get(name, time.monotonic())
             is_new = time.monotonic() - self.unlisted_since.get(name, -RELISTING_SECONDS) < RELISTING_SECONDS
-            if slot is not None and slot.pid is None and not is_new and (kind is not Kind.USER or server.streaming):
+            is_copy = slot is not None and slot.database is not None and kind is Kind.USER and server.can_copy
+            if slot is not None and slot.pid is None and not is_new and not is_copy and (kind is not Kind.USER or server.streaming):
                 self.drop(server, slot, "it is no longer in the inventory")
             removed = removed or time.time()
             is_recent = kind is not Kind.USER and time.time() - removed < RETIRED_SECONDS
@@ -523,6 +549,7 @@ class Maintainer:
         }
         self.check_copies(server, configuration)
         self.check_consumers(server, configuration)
+        tasks.update(self.copies.tasks(server, configuration))
         if self.skipped and not server.standby:
             tasks["the skipped changes"] = self.record_skipped
         self.followers.intersection_update(configuration.mirrors)
@@ -549,7 +576,7 @@ class Maintainer:
             log(f"Will retry after an error with {subject}: {error}")
         self.errors[subject] = str(error)
 
-    def run_round(self, connection: Connection, configuration: Configuration) -> None:
+    def run_round(self, connection: Connection, configuration: Configuration) -> Server:
         """Starts each task that is not still running. A task that is slow or fails does not delay the others."""
         for subject in [subject for subject, task in self.running.items() if task.done()]:
             try:
@@ -558,12 +585,14 @@ class Maintainer:
             except (OSError, ServerError) as error:
                 self.record_error(subject, error)
         # The state is read after the finished tasks were collected, so that it includes their changes.
-        for subject, task in self.tasks(Server.parse(connection.query(STATE_QUERY)), configuration).items():
+        server = Server.parse(connection.query(STATE_QUERY))
+        for subject, task in self.tasks(server, configuration).items():
             if subject not in self.running:
                 self.running[subject] = self.threads.submit(task)
-        self.errors = {subject: error for subject, error in self.errors.items() if subject in self.running}
+        self.errors = {subject: error for subject, error in list(self.errors.items()) if subject in self.running}
         if not self.errors:
             beat()
+        return server
 
     def run(self) -> None:
         """Runs until systemd stops the service. PostgreSQL may be down for any length of time."""
@@ -574,8 +603,8 @@ class Maintainer:
                     while True:
                         dynamic = json.loads((self.data / "patroni.dynamic.json").read_text())
                         configuration = Configuration.parse(dynamic, read("tags", "nofailover"))
-                        self.run_round(connection, configuration)
-                        time.sleep(1 if Kind.USER in configuration.kinds.values() else 5)
+                        server = self.run_round(connection, configuration)
+                        time.sleep(1 if server.can_decode or Kind.USER in configuration.kinds.values() else 5)
             except (OSError, ServerError, ValueError) as error:
                 self.record_error("the server's state", error)
                 time.sleep(2)

@@ -9,7 +9,9 @@ import re
 import subprocess
 from typing import NamedTuple
 
+from ..common.texts import Refusal
 from ..postgresql import wal
+from . import spool
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -25,6 +27,11 @@ SFTP_OPEN_FAILED = re.compile(r"unable to open file '(.+?)' for read(?:: libssh2
 # pgBackRest warns of an unknown option in its configuration or environment before it applies the log level. Since version 2.53, it prints
 # that on standard output, ahead of the result.
 OPTION_WARNINGS = re.compile(r"\A(?:P00 +WARN: .*\n)+")
+# The commands that change the repository.
+WRITING = {"archive-push", "backup", "check", "expire", "repo-put", "stanza-create", "stanza-upgrade"}
+# pgBackRest's exit codes.
+FILE_MISSING = 55
+CRYPTO_ERROR = 95
 
 
 class PgbackrestError(OSError):
@@ -85,6 +92,8 @@ class Info(NamedTuple):
 
 
 def command(site: Site, *arguments: str, log_level: str = "error") -> list[str]:
+    if WRITING.intersection(arguments) and (site.is_read_only or os.path.exists(f"{site.state}/{spool.NOT_OWNER}")):
+        raise Refusal("repository_not_own")
     return ["pgbackrest", f"--config={site.configuration}", f"--stanza={site.stanza}", f"--log-level-console={log_level}", *arguments]
 
 

@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from . import client as pgbackrest
 from . import spool
+from .client import CRYPTO_ERROR, FILE_MISSING
 from .skipped_timelines import REQUEST_SECONDS
 
 TYPE_CHECKING = False
@@ -27,10 +28,8 @@ if TYPE_CHECKING:
 NAME = "quorate-site-mark"
 # This file in the state directory has the last mark that this node has tried to store.
 LOCAL_COPY = "site-mark"
-# pgBackRest's exit codes.
+# pgBackRest's exit code for a command that it does not have.
 COMMAND_INVALID = 48
-FILE_MISSING = 55
-CRYPTO_ERROR = 95
 
 
 class Mark(NamedTuple):

@@ -156,6 +156,24 @@ def is_draining_backlog(site: Site, postmaster: spool.Postmaster) -> bool:
     return time.time() - os.path.getmtime(postmaster.path) > grace() and len(spool.ready(site)) > 2
 
 
+def require_ownership(site: Site) -> None:
+    """The timer renews the lease, so this rarely asks the repository. After a boot or a change of the repository, it does."""
+    try:
+        renewed = os.path.getmtime(f"{site.state}/{spool.OWNER_LEASE}")
+    except OSError:
+        renewed = 0
+    if site.is_read_only:
+        raise OSError("this cluster only reads the backup repository")
+    if renewed < os.stat(site.configuration).st_ctime or abs(time.time() - renewed) > spool.OWNER_LEASE_SECONDS:
+        from ..common.texts import Refusal
+        from . import owner
+
+        try:
+            owner.require(site)
+        except Refusal as refusal:
+            raise OSError(str(refusal)) from None
+
+
 def upload(site: Site, path: str, is_direct: bool) -> bool:
     """Returns whether the file is in the archive. During a shutdown, it waits only for the grace period."""
     command = ["pgbackrest", f"--config={site.configuration}", f"--stanza={site.stanza}", "--reset-archive-push-queue-max"]
@@ -165,6 +183,7 @@ def upload(site: Site, path: str, is_direct: bool) -> bool:
     if child == 0:
         try:
             if site.is_mounted():
+                require_ownership(site)
                 os.execvp(command[0], [*command, "archive-push", path])
             # The asynchronous process may have written its last files below the mount point.
             spool.remove(f"{site.state}/spool-origin")

@@ -49,6 +49,17 @@ class Site(Installation):
         is_directory = self.options.get("repo1-type", "posix") in ("posix", "cifs")
         return f"{self.options.get('repo1-path', STATE)}/quorate-{self.stanza}" if is_directory else None
 
+    @property
+    def location(self) -> list[str]:
+        """The values of the options that say where the repository is."""
+        names = ("repo1-type", "repo1-path", "repo1-s3-endpoint", "repo1-s3-bucket", "repo1-sftp-host")
+        return [self.options.get(name, "") for name in names]
+
+    @property
+    def is_read_only(self) -> bool:
+        """Whether the inventory has `backup.read_only`."""
+        return os.path.exists(f"{os.path.dirname(self.configuration)}/read-only")
+
     def is_mounted(self) -> bool:
         """Returns False if the repository is a directory without its marker. This call hangs if the file server does."""
         try:

@@ -43,7 +43,7 @@ FROM pg_database d WHERE datname = current_database()
 """
 
 SUBSCRIPTIONS = """
-SELECT coalesce(json_agg(format('%s.%s', datname, subname) ORDER BY datname, subname), '[]')
+SELECT coalesce(json_agg(format('%s.%s (slot_name = %s)', datname, subname, coalesce(subslotname, 'NONE')) ORDER BY datname, subname), '[]')
 FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
 """
 

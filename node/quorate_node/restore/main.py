@@ -12,7 +12,8 @@ import time
 
 from ..common.progress import Progress
 from ..common.texts import Refusal
-from ..pgbackrest import spool
+from ..patroni.edit import edit_configuration
+from ..pgbackrest import owner, spool
 from ..pgbackrest.site import Site
 from ..postgresql import side_copy
 from ..postgresql.privileges import as_postgres
@@ -169,7 +170,10 @@ def perform_locked(site: Site, step: RestoreStep) -> object:
             record_failure(site, damage.refusal(loss))
         return None
     if step["kind"] == "verify":
-        return as_postgres(lambda: steps.verify(site, step["time"]))
+        verified = as_postgres(lambda: steps.verify(site, step["time"]))
+        if verified["is_other_cluster"]:
+            edit_configuration(as_postgres(lambda: owner.settings_after_restore(site)))
+        return verified
     if step["kind"] == "promote":
         plan = as_postgres(lambda: steps.recovered_plan(site, step["time"]))
         return as_postgres(lambda: steps.promote(site, step["time"], step["roles_sql"]), plan["locations"])

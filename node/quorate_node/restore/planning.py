@@ -58,16 +58,16 @@ def has_table(server: Server) -> bool:
     return server.execute("SELECT to_regclass('quorate.backup') IS NOT NULL") == "t"
 
 
-def repository_id(server: Server) -> str | None:
-    """Returns the content of the repository's marker file, or None if this cluster has never written to a repository."""
-    if not has_table(server):
+def repository_id(site: Site) -> str | None:
+    """Returns the content of the repository's marker file, or None if this cluster does not write to a repository."""
+    if site.is_read_only or not has_table(server := Server(site)):
         return None
     found: str | None = server.select("SELECT to_json(split_part(said, ' ', 1)) FROM quorate.backup WHERE kind = 'repository'")
     return found
 
 
 def ensure_mounted(site: Site) -> None:
-    marker, known = site.mount_marker, repository_id(Server(site))
+    marker, known = site.mount_marker, repository_id(site)
     if marker and known:
         try:
             with open(marker, encoding="utf-8", errors="replace") as file:
@@ -79,7 +79,9 @@ def ensure_mounted(site: Site) -> None:
 
 
 def ensure_no_tables(site: Site) -> None:
-    """The data of a lost cluster replaces all tables of this one."""
+    """The data of a lost cluster replaces all tables of this one. A copy is meant to be replaced by a newer one."""
+    if site.is_read_only:
+        return
     server = Server(site)
     for database in server.select("SELECT json_agg(datname) FROM pg_database WHERE datallowconn AND NOT datistemplate"):
         if server.select(USER_TABLES, database):
@@ -104,7 +106,7 @@ def read_live(site: Site) -> Live:
         "history": history_file(site, timeline),
         "segment_bytes": int(control["Bytes per WAL segment"]),
         "limits": limits(control),
-        "owns_backups": repository_id(server) is not None,
+        "owns_backups": repository_id(site) is not None,
         "restores": server.select(RESTORES) if has_table(server) else [],
         "tablespaces": tablespaces(site.data),
         "slots": slots.read(site),

@@ -8,7 +8,7 @@ import shutil
 
 from ..common.files import write_durably
 from ..common.texts import Refusal
-from ..pgbackrest import restore_command
+from ..pgbackrest import owner, restore_command
 from ..postgresql import wal
 from ..postgresql.privileges import COPY_HOLDING, PREVIOUS_HOLDING
 from ..postgresql.psql import SqlError
@@ -136,6 +136,9 @@ def plan_backup(site: Site, plan: Plan, accepts_loss: bool, progress: Progress, 
     directories, live, is_in_place = Directories(site.data), plan["live"], plan["purpose"] == "in_place"
     if is_in_place and not live["owns_backups"]:
         raise Refusal("in_place_other_cluster")
+    if plan["purpose"] == "replace" and not live["owns_backups"] and not site.is_read_only and not older_than:
+        planning.ensure_no_tables(site)
+        owner.await_silence(site)
     # pgBackRest needs a pg_control to read the archive, and deletes that of the copy during a restore.
     control = f"{directories.state}/control"
     if directories.has_data():
@@ -175,7 +178,7 @@ def ensure_usable(site: Site, location: str) -> None:
 
 def plan_undo(site: Site, request: RestoreStepPrepare) -> Plan:
     directories, live = Directories(site.data), planning.read_live(site)
-    if int(control_data(site, directories.previous)["Database system identifier"]) != live["system_id"]:
+    if site.is_read_only or int(control_data(site, directories.previous)["Database system identifier"]) != live["system_id"]:
         raise Refusal("undo_other_cluster", directories.previous)
     if Server(site).is_in_recovery() is not False:
         raise Refusal("undo_not_leader", directories.previous, site.node)

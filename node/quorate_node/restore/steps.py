@@ -48,6 +48,10 @@ FROM json_to_recordset(:'restores') AS (abandoned_timeline int, performed float8
 DELETE FROM quorate.backup WHERE kind IN ('full', 'incr', 'began', 'running', 'failed', 'failures');
 """
 
+# A publisher never sends a change again that the subscription has confirmed, and the original may still use its slot. Without a slot,
+# PostgreSQL refuses to enable a subscription. ALTER SUBSCRIPTION would need a session in each database, and fire its event triggers.
+DETACH_SUBSCRIPTIONS = "UPDATE pg_subscription SET subenabled = false, subslotname = NULL"
+
 COPY_SCRIPT = "/etc/patroni/copy"
 
 BACKUP_WAIT_SECONDS = 10
@@ -111,7 +115,7 @@ def check_no_backup(site: Site) -> None:
 def mark(site: Site, target: str) -> None:
     """Commits a transaction and archives it. A recovery target can only be found if the archive has a later commit."""
     planning.ensure_mounted(site)
-    if planning.repository_id(Server(site)) is not None:
+    if planning.repository_id(site) is not None:
         Server(site).execute(NOTE, kind="restore", said=target)
         pgbackrest.run(site, "check")
         # After a switchover, the former leader may not have archived its last segments yet. Planning reports any remaining gap.
@@ -161,7 +165,7 @@ def abort_shutdown(site: Site) -> None:
 
 
 def record_test(site: Site, coverage: str) -> None:
-    if planning.repository_id(Server(site)) is not None:
+    if planning.repository_id(site) is not None:
         kind = "tried" if coverage == "latest" else f"tried {coverage}"
         Server(site).execute(f"BEGIN; {FORGET_TESTS}; {NOTE}; COMMIT", coverage=coverage, kind=kind, said="")
 
@@ -174,7 +178,8 @@ def recovered_plan(site: Site, expected_time: str | None = None) -> Plan:
 
 
 def is_other_cluster(site: Site, plan: Plan) -> bool:
-    return int(control_data(site, Directories(site.data).copy)["Database system identifier"]) != plan["live"]["system_id"]
+    """An earlier copy has the same system identifier as the original."""
+    return site.is_read_only or int(control_data(site, Directories(site.data).copy)["Database system identifier"]) != plan["live"]["system_id"]
 
 
 def coverage(plan: Plan, position: wal.Position) -> str:
@@ -199,7 +204,7 @@ def describe(site: Site) -> Restored:
         reached = server.execute(UTC_TEXT.format("coalesce(pg_last_xact_replay_timestamp(), now())", ""))
     if not plan["live"]["owns_backups"]:
         planning.ensure_no_tables(site)
-        notes.append(notice("former_cluster", site.stanza))
+        notes.append(notice("copied_cluster" if site.is_read_only else "former_cluster", site.stanza))
     position, other_timelines = server.position(), backup["other_timelines"] if backup else []
     if other_timelines:
         notes.append(notice("other_timelines", ", ".join(map(str, other_timelines))))
@@ -232,11 +237,11 @@ def verify(site: Site, expected_time: str) -> Verified:
     if directories.has_data():
         plan["live"] = planning.read_live(site)
         # Archiving would fail in the same way after PostgreSQL has stopped.
-        if info.system_id == plan["live"]["system_id"]:
+        if info.system_id == plan["live"]["system_id"] and not site.is_read_only:
             pgbackrest.run(site, "check")
     directories.save(plan)
     return {
-        "is_other_cluster": info.system_id != plan["live"]["system_id"],
+        "is_other_cluster": info.system_id != plan["live"]["system_id"] or site.is_read_only,
         "is_in_place": plan["purpose"] == "in_place",
         "verifiers": plan["live"].get("verifiers", {}),
     }
@@ -307,10 +312,13 @@ def promote(site: Site, expected_time: str, roles_sql: str) -> None:
     directories.save(plan)
     server.promote(last_timeline)
     server.execute(roles_sql)
+    server.execute(DETACH_SUBSCRIPTIONS)
     server.execute(RECORD_RESTORES, restores=json.dumps(live["restores"]))
     if abandoned is not None:
         server.execute(NOTE, kind=f"left {abandoned}", said=expected_time)
     server.execute(NOTE, kind="tried", said="")
+    if site.is_read_only:
+        server.execute("DELETE FROM quorate.backup")
     server.stop("fast")
     slots.invalidate(server, plan)
     # pg_control records the limits of the last start, and Patroni would not start the server with lower values.

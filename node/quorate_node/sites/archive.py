@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from ..postgresql.installation import Installation
     from ..protocol import ArchiveEnd
 
-# After this time, the promotion continues without the repository.
+# After this time, the repository counts as unreadable.
 SEARCH_SECONDS = 30
 # One request follows the replay for this long.
 STEP_SECONDS = 3

@@ -12,6 +12,7 @@ import time
 from ..common import process
 from ..common.texts import Refusal
 from ..patroni import members
+from ..patroni.edit import edit_configuration
 from ..patroni.client import is_rewinding
 from ..patroni.configuration import PATRONI_CONFIGURATION, configured_directory
 from ..pgbackrest import site_mark
@@ -116,14 +117,6 @@ def keep_data(suffix: str) -> str:
     os.rename(partial, target)
     subprocess.run(["sync", os.path.dirname(target)], check=True)
     return target
-
-
-def edit_configuration(patch: dict[str, object]) -> None:
-    """patronictl writes to etcd itself, so it needs no running Patroni."""
-    command = ["/usr/local/sbin/patronictl", "edit-config", "--force", "--quiet", "--apply", "-"]
-    result = subprocess.run(command, input=json.dumps(patch), capture_output=True, encoding="utf-8", errors="replace", cwd="/")
-    if result.returncode != 0:
-        raise OSError(result.stderr.strip() or "patronictl failed")
 
 
 def perform(step: SiteStep) -> object:

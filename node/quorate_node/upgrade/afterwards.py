@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 
 from ..backup import take
 from ..common.texts import Refusal
 from ..pgbackrest import client as pgbackrest
-from ..pgbackrest import repository
+from ..pgbackrest import owner, repository
 from ..pgbackrest.records import Records
 from ..pgbackrest.site import CONFIGURATION, Site
 from ..postgresql.psql import SqlError
@@ -38,10 +39,15 @@ def adopt_backups(node: str, bin_dir: str, is_undo: bool) -> bool:
     if not os.path.exists(CONFIGURATION):
         return False
     site = Site(node, bin_dir)
+    if site.is_read_only:
+        return False
     directory = site.options.get("repo1-path", "")
     with take.backup_lock(site, wait=True), repository.exit_if_hung(3 * repository.RESPONSE_LIMIT):
         if not site.is_mounted():
             raise Refusal("not_mounted", directory)
+        # The next request reports an error of the repository.
+        with contextlib.suppress(OSError):
+            owner.require(site)
         info = pgbackrest.info(site, seconds=repository.RESPONSE_LIMIT)
         if info.status == repository.NO_STANZA or str(info.system_id) == control_data(site, site.data)["Database system identifier"]:
             return not info.backups

@@ -12,11 +12,11 @@ from ..common import texts
 from ..common.texts import Refusal
 from ..patroni import configuration
 from ..patroni.configuration import PATRONI_CONFIGURATION, configured_directory
+from ..patroni.edit import edit_configuration
 from ..postgresql import side_copy, wal
 from ..postgresql.installation import Installation
 from ..postgresql.privileges import as_postgres
 from ..postgresql.sql import Server, control_data
-from ..sites.rejoin import edit_configuration
 from . import afterwards, checks, collations, instance, layout, readiness, rehearsal, service, standby, state, user_files
 from .layout import Layout
 
@@ -152,6 +152,8 @@ class Node:
         self.start_patroni()
 
     def start_patroni(self) -> None:
+        if self.record["stage"] == "undoing" and self.setup["role"] == "fallback" and self.record.get("subscriptions") and state.is_held():
+            as_postgres(lambda: readiness.detach_subscriptions(self.setup))
         service.start_patroni()
 
     def revert(self) -> None:

@@ -6,6 +6,7 @@ import contextlib
 import os
 import re
 import time
+from pathlib import Path
 
 from ..common import process
 from ..common.texts import Refusal
@@ -14,8 +15,10 @@ from ..pgbackrest.site import CONFIGURATION
 from ..postgresql import side_copy, wal
 from ..postgresql.sql import Server, control_data
 from ..restore.directories import tablespaces, version_directories
+from ..restore.steps import DETACH_SUBSCRIPTIONS
 from ..sites import lost_slots
 from . import checks, instance, service
+from .layout import history_files
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -110,6 +113,17 @@ def invalidate_slots(setup: Setup, slots: list[LostSlot]) -> list[str]:
     with private_fallback(setup) as server:
         lost_slots.write(server, data, slots, keeps_valid=False)
     return sorted({slot["name"] for slot in slots} - set(os.listdir(f"{data}/pg_replslot")))
+
+
+def detach_subscriptions(setup: Setup) -> None:
+    """Promotes the fallback before Patroni does, because its subscriptions would start with that promotion and skip changes."""
+    data = setup["old"]["data_dir"]
+    with private_fallback(setup) as server:
+        if server.is_in_recovery():
+            server.execute(f"SELECT pg_promote(true, {side_copy.WAIT_SECONDS})")
+        server.execute(DETACH_SUBSCRIPTIONS)
+    # The private server does not archive, and a restore needs the history of the new timeline.
+    Path(data, "pg_wal/archive_status", f"{max(history_files(data))}.ready").touch()
 
 
 def test_fallback(setup: Setup) -> None:

@@ -19,6 +19,7 @@ OF_CLUSTER = re.compile(
 # Patroni, quorate and ALTER SYSTEM write these files, so each version has its own copy.
 CONFIGURATION = re.compile(
     r"(postgresql(\.base|\.auto)?|pg_hba|pg_ident|pg_hosts)\.conf(\.backup)?|patroni\.dynamic\.json|archiver\.quorate|quorate-slots\.json"
+    r"|quorate-slot-copies\.json"
 )
 
 # A larger file is not one that the configuration includes.

@@ -7,6 +7,7 @@ use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::run::Run;
 use crate::apply::wait::state;
 use crate::cluster::NodeName;
+use crate::component::postgresql;
 use crate::health::{ClusterState, Finding};
 use crate::message::msg;
 use crate::observe::probe::{self, Depth};
@@ -32,7 +33,10 @@ pub(super) async fn wait_until_ready(
     let until = msg!("a replica to be ready for the switchover");
     let obstacles = state.obstacles.clone();
     // The caller's state has neither the slots nor the collations, on which the choice of a candidate for the routes depends.
-    let mut first_state = (cluster.postgresql.slots.is_empty() && cluster.haproxy.routes.is_empty()).then_some(state);
+    let observed = run.observation.cluster_state.databases.get(leader);
+    let has_slots = !cluster.postgresql.slots.is_empty()
+        || observed.is_some_and(|database| !postgresql::undeclared_slots(cluster, database).is_empty());
+    let mut first_state = (!has_slots && cluster.haproxy.routes.is_empty()).then_some(state);
     let mut least_lag = u64::MAX;
     let last = poll(STALLED, Pace::Adaptive, async |timer| {
         let mut state = match first_state.take() {

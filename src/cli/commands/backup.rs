@@ -56,7 +56,8 @@ fn details() -> String {
 
 /// Runs a `backup` command.
 pub(crate) fn run(context: &Context, verb: &Backup) -> Result<ExitCode, Failure> {
-    let cluster = with_backups(context)?;
+    let only_reads = matches!(verb, Backup::List | Backup::Key);
+    let cluster = if only_reads { with_repository(context) } else { with_backups(context) }?;
     match verb {
         Backup::Now(now) => take(context, &cluster, now.full),
         Backup::Check => check(context, &cluster),
@@ -66,10 +67,20 @@ pub(crate) fn run(context: &Context, verb: &Backup) -> Result<ExitCode, Failure>
     }
 }
 
-/// Reads the inventory. Fails if it does not configure backups.
+/// Reads the inventory. Fails unless the cluster takes backups.
 pub(super) fn with_backups(context: &Context) -> Result<Cluster, Failure> {
-    let cluster = context.cluster_to_ask()?;
+    let cluster = with_repository(context)?;
     if cluster.backup.is_some() {
+        return Ok(cluster);
+    }
+    let hint = msg!("Run this command with the inventory of the cluster that owns the repository.");
+    Err(Failure::usage(msg!("with `backup.read_only`, this cluster has no backups of its own"), hint))
+}
+
+/// Reads the inventory. Fails if it has no backup repository.
+pub(super) fn with_repository(context: &Context) -> Result<Cluster, Failure> {
+    let cluster = context.cluster_to_ask()?;
+    if cluster.repository().is_some() {
         return Ok(cluster);
     }
     let hint = msg!(
@@ -80,7 +91,7 @@ pub(super) fn with_backups(context: &Context) -> Result<Cluster, Failure> {
 
 /// Prints the public key for the SFTP server, without contacting a host.
 fn key(context: &Context, cluster: &Cluster) -> Result<ExitCode, Failure> {
-    let repository = cluster.backup.as_ref().map(|backup| &backup.repository);
+    let repository = cluster.repository().map(|backup| &backup.repository);
     if !matches!(repository, Some(Repository::Server(_))) {
         let hint = msg!("The SSH key for backups is needed only with `repository: sftp://USER@HOST/DIRECTORY`.");
         return Err(Failure::usage(

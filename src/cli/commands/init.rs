@@ -46,6 +46,9 @@ pub(crate) struct Init {
     /// Run PgBouncer on the proxies, on the ports 6432 and 6433
     #[arg(long)]
     pgbouncer: bool,
+    /// The backup repository: a directory that all database nodes have mounted, an s3:// URL, or "none"
+    #[arg(long, value_name = "REPOSITORY")]
+    backup: Option<String>,
     /// The IP addresses or DNS names of two to nine database nodes; unnamed nodes are called db01, db02 and so on
     #[arg(value_name = "[NAME=]ADDRESS")]
     nodes: Vec<String>,
@@ -150,6 +153,7 @@ struct Answers {
     entry: EntryAddress,
     user: Option<String>,
     key: Option<String>,
+    backup: Option<String>,
 }
 
 /// Asks for what was left out, if there is a terminal to ask at.
@@ -191,8 +195,15 @@ async fn completed(context: &Context, verb: &Init) -> Result<Answers, Failure> {
     if asks && key.is_none() {
         key = ask(context, msg!("SSH private key file (default: from your SSH configuration):"), optional).await?;
     }
+    let mut backup = verb.backup.clone();
+    if asks && backup.is_none() {
+        let question = msg!(
+            "Backup repository (a directory that all database nodes have mounted, an s3:// URL, or `none`; default: decide later):"
+        );
+        backup = ask(context, question, optional).await?;
+    }
     let name = name.map_or_else(|| ClusterName::new("pg"), Ok).map_err(|error| Failure::bug(error.to_message()))?;
-    Ok(Answers { name, hosts, entry, user, key })
+    Ok(Answers { name, hosts, entry, user, key, backup })
 }
 
 async fn ask_for_entry(context: &Context, hosts: &Hosts) -> Result<EntryAddress, Failure> {
@@ -252,14 +263,19 @@ pub(super) fn refuse_existing_files(context: &Context) -> Result<(), Failure> {
 /// Writes the starter inventory, its secrets and a `.gitignore` line; never over anything.
 pub(crate) fn run(context: &Context, verb: &Init) -> Result<ExitCode, Failure> {
     refuse_existing_files(context)?;
-    let Answers { name, hosts, entry, user, key } = signals::block_on(completed(context, verb))?;
+    let Answers { name, hosts, entry, user, key, backup } = signals::block_on(completed(context, verb))?;
     let mut login = Login { user: user.as_deref(), key: key.as_deref(), ..Login::default() };
-    let text = inventory::starter(&name, &hosts, &entry, &login);
+    let text = inventory::starter(&name, &hosts, &entry, &login) + &inventory::starter_backups(backup.as_deref());
     // What the starter says must be an inventory: a wrong VIP or an even number of nodes is told now, not at apply.
     let cluster = inventory::parse_with(&text, &context.inventory, &inventory::resolve)?;
     login.host_keys = signals::block_on(async { Ok(pinned(context, &cluster).await) })?;
-    let text = inventory::starter(&name, &hosts, &entry, &login);
-    create_files(context, &text, inventory::new_secrets_file(&SecretName::BUILT_IN)?.as_bytes())?;
+    let text = inventory::starter(&name, &hosts, &entry, &login) + &inventory::starter_backups(backup.as_deref());
+    let secrets: Vec<_> =
+        SecretName::BUILT_IN.into_iter().chain(cluster.backup.as_ref().map(|_| SecretName::Backup)).collect();
+    create_files(context, &text, inventory::new_secrets_file(&secrets)?.as_bytes())?;
+    if cluster.lacks_backups() {
+        context.hint(msg!("The cluster has no backups yet. See `backup` at the end of the inventory."));
+    }
     context.next("check");
     let (shown, secrets) = (context.inventory.display().to_string(), secrets_path(context).display().to_string());
     context.result(&serde_json::json!({"inventory": shown, "secrets_file": secrets}))

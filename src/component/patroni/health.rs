@@ -302,7 +302,7 @@ fn sync(cluster: &Cluster, members: &[Member]) -> Finding {
                 let remedy = msg!("Run `quorate apply` to reset synchronous_node_count to the inventory's value.");
                 return Finding::degraded(ID, "cluster", text).remedy(remedy);
             }
-            Finding::degraded(ID, "cluster", text).remedy(msg!("Make sure that a replica is streaming; Patroni then makes it a synchronous standby. Without a synchronous standby, commits are stored only on the leader (`durability: sync`) or are blocked (`sync-strict`)."))
+            Finding::degraded(ID, "cluster", text).remedy(msg!("Make sure that a replica is streaming; Patroni then makes it a synchronous standby. Without a synchronous standby, commits are stored only on the leader (`durability: sync`) or wait (the strict modes)."))
         }
         Durability::Quorum | Durability::QuorumStrict => {
             let found = count("quorum_standby");

@@ -25,11 +25,13 @@ use crate::component::templates::{Templates, embedded};
 use crate::component::traits::{Health, Render, Rollout};
 use crate::component::{ChangeKind, Component, HealthWait};
 use crate::health::{Evidence, Finding, Scope};
-use crate::message::{Phrase, phrase};
+use crate::message::{Phrase, msg, phrase};
 use crate::platform::{Archive, LibraryUser};
 
 /// What it reads.
 pub const CONFIGURATION: &str = "/etc/pgbackrest/pgbackrest.conf";
+/// The file that tells the node program about `backup.read_only`.
+pub const READ_ONLY: &str = "/etc/pgbackrest/read-only";
 /// What makes a backup, if the node leads.
 pub const PROGRAM: &str = "/usr/local/sbin/quorate-backup";
 /// The value of the template variable `restore`. Earlier releases installed a script at this path.
@@ -71,7 +73,7 @@ impl Render for Pgbackrest {
     }
 
     fn traces(&self, _: &dyn crate::platform::Platform) -> Vec<desired::LeftoverFile> {
-        let names = ["archive-checked.json", "drop-through", "dropped", "spool-origin"];
+        let names = ["archive-checked.json", "drop-through", "dropped", "not-owner", "owner-lease", "spool-origin"];
         let state = names.map(|name| desired::LeftoverFile::File(format!("{STATE}/{name}")));
         state.into_iter().chain([desired::LeftoverFile::WithFolders(HOLD.to_owned())]).collect()
     }
@@ -94,6 +96,16 @@ impl Health for Pgbackrest {
     }
 }
 
+/// Returns the notice for a cluster that has no backups although its inventory does not say so. It changes no exit code.
+pub fn missing_backups(cluster: &Cluster) -> Option<Finding> {
+    cluster.lacks_backups().then(|| {
+        let text = msg!("the cluster has no backups, and its replicas repeat every mistake at once");
+        Finding::degraded("backup.none", "cluster", text).remedy(msg!(
+            "Add `backup: {{repository: /mnt/backup}}` to the inventory, or `backup: none` if this is intended."
+        ))
+    })
+}
+
 /// Returns what the leader is asked of its backups, behind PostgreSQL's own question; nothing where none are made.
 pub fn question(cluster: &Cluster) -> &'static str {
     if cluster.backup.is_some() { include_str!("backup.sql") } else { "" }
@@ -108,7 +120,7 @@ pub fn archive_command(cluster: &Cluster) -> Option<String> {
 /// What a node shall hold for backups: nothing where none are asked for.
 fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, RenderError> {
     let cluster = node.inputs.cluster;
-    let Some(backup) = &cluster.backup else { return Ok(DesiredNode::default()) };
+    let Some(backup) = cluster.repository() else { return Ok(DesiredNode::default()) };
     let context = configuration::context(node, backup)?;
     let file = |path: &str, template: &str, mode, activation| {
         let text = templates.render(&format!("pgbackrest/{template}"), &context)?;
@@ -116,12 +128,18 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
     };
     let program = parts::file(ComponentName::Pgbackrest, PROGRAM, program::text(node, backup), None, Activation::None);
     let mut files = configuration::files(node, backup, templates)?;
-    files.extend([
-        File { mode: 0o755, ..program },
-        // systemd reads both anew, and neither has a process of its own.
-        file(SERVICE, "quorate-backup.service", 0o644, Activation::None)?,
-        file(TIMER, "quorate-backup.timer", 0o644, Activation::None)?,
-    ]);
+    if backup.read_only {
+        let text = "# Managed by quorate. While this file exists, quorate does not write to the backup repository.\n";
+        let marker = parts::file(ComponentName::Pgbackrest, READ_ONLY, text.to_owned(), None, Activation::None);
+        files.push(File { mode: 0o644, ..marker });
+    } else {
+        files.extend([
+            File { mode: 0o755, ..program },
+            // systemd reads both anew, and neither has a process of its own.
+            file(SERVICE, "quorate-backup.service", 0o644, Activation::None)?,
+            file(TIMER, "quorate-backup.timer", 0o644, Activation::None)?,
+        ]);
+    }
     let is_sftp = matches!(backup.repository, Repository::Server(_));
     let library_user = if is_sftp { LibraryUser::PgbackrestWithSftp } else { LibraryUser::Pgbackrest };
     let desired = DesiredNode {
@@ -138,7 +156,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
             ),
         ],
         files,
-        services: vec![Service::of(ComponentName::Pgbackrest)],
+        services: cluster.backup.iter().map(|_| Service::of(ComponentName::Pgbackrest)).collect(),
         ..DesiredNode::default()
     };
     rehearsal::add_units(desired, node, backup, templates)

@@ -35,7 +35,7 @@ pub(super) fn add_units(
     backup: &Backup,
     templates: &Templates,
 ) -> Result<DesiredNode, RenderError> {
-    let Some(interval) = backup.rehearse_every else { return Ok(desired) };
+    let Some(interval) = backup.rehearse_every.filter(|_| !backup.read_only) else { return Ok(desired) };
     let cluster = node.inputs.cluster;
     let context = Context {
         cluster: cluster.name.as_str(),

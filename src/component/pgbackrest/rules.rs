@@ -10,6 +10,7 @@ use crate::component::rules::{NOTHING, Rule, rule};
 /// The rows, the narrow ones before the wide ones.
 pub(super) const RULES: &[Rule] = &[
     rule("backup.settings", File(CONFIGURATION), &[], Write, NOTHING),
+    rule("backup.read_only", File(super::READ_ONLY), &[], Write, NOTHING),
     rule("backup.key", File(KEY), &[], Write, NOTHING),
     rule("backup.ca", File(CA_FILE), &[], Write, NOTHING),
     rule("backup.program", File(PROGRAM), &[], Write, NOTHING),

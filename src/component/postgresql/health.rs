@@ -16,6 +16,8 @@ pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("tls.certificates").ends(ClearedBy::Never),
     FindingKind::new(slots::PERMANENT).ends(ClearedBy::ByItself),
     FindingKind::new(slots::UNREAD).ends(ClearedBy::Never),
+    FindingKind::new(slots::undeclared::COPYING).ends(ClearedBy::ByItself).external(),
+    FindingKind::new(slots::undeclared::UNPROTECTED).ends(ClearedBy::Never),
     FindingKind::new(slots::RETENTION).ends(ClearedBy::Never),
     FindingKind::new(slots::SKIPPED).ends(ClearedBy::Never),
     FindingKind::new(slots::cleanup::STRANDED).ends(ClearedBy::ByItself),
@@ -77,6 +79,7 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
         role_findings(&roles(cluster, best)),
     ];
     let of_slots = slots::permanent(cluster, &told, leader).into_iter().chain(slots::retention(cluster, &told));
+    let of_slots = of_slots.chain(slots::undeclared::findings(cluster, &told, leader));
     let of_contents = extensions::findings(&told, best).into_iter().chain(databases::findings(best));
     silent
         .into_iter()

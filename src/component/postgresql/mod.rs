@@ -41,6 +41,7 @@ pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};
 pub use rules::ORDERED;
 pub use sessions::SESSION_LIMITS;
 pub use shown::{KEY_PAIR, certificates, foreign_certificate, users_key_pair};
+pub use slots::undeclared::undeclared_slots;
 pub use slots::{copy_to_mirror_sql, lagging_slots, local_slots, sets_awaited_standbys, unprotected_slots};
 pub use source::{source_hba, source_sql, standby_roles};
 pub use tablespaces::pending_tablespaces;

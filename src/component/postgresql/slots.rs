@@ -1,6 +1,7 @@
 //! Findings about replication slots.
 
 pub(super) mod cleanup;
+pub(super) mod undeclared;
 
 use std::collections::BTreeMap;
 
@@ -114,11 +115,9 @@ pub fn copy_to_mirror_sql(name: &str, database: &str) -> String {
     )
 }
 
-/// Returns the slots of a server that are not permanent. They do not move to a new leader.
+/// Returns the slots of a server that are not permanent.
 pub fn local_slots<'a>(cluster: &Cluster, database: &'a Database) -> Vec<&'a str> {
-    // PostgreSQL itself synchronizes a failover slot, if the operator has configured that.
-    let slots = database.replication.slots.iter().filter(|(name, slot)| !is_managed(cluster, name) && !slot.failover);
-    slots.map(|(name, _)| name.as_str()).collect()
+    database.replication.slots.keys().map(String::as_str).filter(|name| !is_managed(cluster, name)).collect()
 }
 
 /// Checks that every permanent slot exists on the leader and on each replica that can be promoted.
@@ -205,7 +204,10 @@ pub(super) fn retention(cluster: &Cluster, databases: &BTreeMap<&NodeName, &Data
         let slots = &database.replication.slots;
         for (name, slot) in slots {
             // The copies on a replica follow the leader's slots.
-            if database.in_recovery && !local.contains(&name.as_str()) {
+            let mut primaries = databases.values().filter(|other| !other.in_recovery);
+            let is_copy =
+                slot.database.is_some() && primaries.any(|primary| primary.replication.slots.contains_key(name));
+            if database.in_recovery && (is_copy || !local.contains(&name.as_str())) {
                 continue;
             }
             // A standby cluster gets these slots before its promotion, which may have been cancelled.

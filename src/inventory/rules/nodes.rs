@@ -27,6 +27,7 @@ pub(super) fn check(context: &mut Context<'_>) {
     hosts(context);
     order(context, &names);
     candidates(context);
+    watchdog(context);
     priorities(context);
 }
 
@@ -149,6 +150,20 @@ fn order(context: &mut Context<'_>, names: &[(String, Span)]) {
     }
 }
 
+/// Without a standby to wait for, only the watchdog keeps a leader whose Patroni hangs from acknowledging commits.
+fn watchdog(context: &mut Context<'_>) {
+    let is_open = context.known(&["durability", "patroni"]) && context.value("patroni.watchdog").is_none();
+    if context.cluster.durability == Durability::Async && is_open {
+        let problem = context
+            .about(Code::WATCHDOG, &["durability"], msg!("`durability: async` requires a value for `patroni.watchdog`"))
+            .why(msg!("If Patroni hangs, the former leader keeps acknowledging commits, which are then lost."))
+            .help(msg!(
+                "Set `patroni: {{watchdog: required}}` to reset such a host, or `watchdog: off` to accept the loss."
+            ));
+        context.report(problem);
+    }
+}
+
 fn candidates(context: &mut Context<'_>) {
     let nodes: Vec<_> = context.cluster.database_nodes().collect();
     if nodes.len() < 2 || !context.known(&["nodes"]) {
@@ -159,6 +174,9 @@ fn candidates(context: &mut Context<'_>) {
     let can_sync = nodes.iter().filter(|node| !node.tags.nosync).count();
     let total = nodes.len();
     let durable = context.cluster.durability != Durability::Async && context.known(&["durability", "patroni"]);
+    let mode = context.cluster.durability;
+    // Patroni's strict mode waits for only one standby, for which the default has a spare.
+    let is_strict = mode.is_strict() && durable && context.value("durability").is_some();
     // The user may never have written the tags.
     let with_implied_tags = |help: Message| {
         let implied = nodes.iter().any(|node| node.is_special_replica()).then(|| {
@@ -196,18 +214,17 @@ fn candidates(context: &mut Context<'_>) {
             .why(msg!("If a node without `nosync` is the leader, too few nodes remain to confirm commits as synchronous standbys."))
             .help(with_implied_tags(msg!("Remove `nosync` from some nodes, or set `durability: async`.")));
         context.report(problem);
-    } else if context.cluster.durability.is_strict() && durable && total == 2 {
+    } else if is_strict && total == 2 {
         // With two database nodes, this is the only way to keep every commit on two nodes, so it is allowed.
-        let title = msg!("with `durability: sync-strict` and two database nodes, writes stop when either node is down");
+        let title = msg!("with `durability: {mode}` and two database nodes, writes stop when either node is down");
         let problem = context
             .about(Code::NO_SPARE, &["durability", "nodes"], title)
             .why(msg!("Each commit waits for the only standby. Writes also wait while that standby restarts, and after a failover until the former leader is a standby again."))
             .help(msg!("Add a third database node, or set `durability: sync` to let the leader continue alone."));
         context.report(problem.warning());
-    } else if context.cluster.durability.is_strict() && durable && can_sync == wanted + 1 {
-        let title = msg!(
-            "`durability: sync-strict` with `synchronous_node_count: {wanted}` leaves no spare synchronous standby"
-        );
+    } else if is_strict && can_sync == wanted + 1 {
+        let title =
+            msg!("`durability: {mode}` with `synchronous_node_count: {wanted}` leaves no spare synchronous standby");
         let problem = context
             .about(Code::NO_SPARE, &["patroni.synchronous_node_count", "durability", "nodes"], title)
             .why(msg!("If one synchronous standby fails, writes can stop until it is running again."))

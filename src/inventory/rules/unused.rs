@@ -70,6 +70,15 @@ fn cause(context: &Context<'_>, written: &Written<'_>) -> Option<Cause> {
         "secrets.backup_login" if !matches!(repository, Some(Repository::Bucket(_))) => {
             Cause::Without("repository: s3://…")
         }
+        "backup.keep"
+        | "backup.at"
+        | "backup.archive_queue_max"
+        | "backup.rehearse_every"
+        | "backup.replica_source"
+            if cluster.backup.as_ref().is_some_and(|backup| backup.read_only) =>
+        {
+            with("read_only: yes")
+        }
         "secrets.backup_passphrase" if repository.is_none() => Cause::Without("backup"),
         "secrets.sudo_password" if !asks_for_sudo() => Cause::Without("sudo: password"),
         "artifacts.go_proxy" => {

@@ -17,6 +17,12 @@ keys!(Backup {
             "The backup repository stores the backups and the WAL archive. It is a network share that every node has mounted and that `postgres` can write to, an S3-compatible bucket (`s3://ENDPOINT/BUCKET/PATH`), or a directory on an SFTP server (`sftp://USER@HOST/PATH`)."
         ),
     ),
+    read_only: optional(
+        Kind::Bool,
+        "no",
+        "yes",
+        "The repository belongs to another cluster of the same name, and `quorate restore` makes this cluster a copy of it. The copy takes no backups, archives no WAL and deletes nothing there. See [a copy for staging](../guides/restore.md#make-a-copy-for-staging).",
+    ),
     keep: optional(
         Kind::Seconds(DAY, 3650 * DAY),
         "14d",

@@ -69,9 +69,9 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
     optional(
         "durability",
         choice!(Durability),
-        "sync",
-        "quorum",
-        "The replication mode, which determines when a commit is acknowledged. `async`: a commit waits only for the leader's disk, so a failover can lose the latest commits. `sync`: a commit also waits for the synchronous standby. If that standby becomes unreachable, writes wait for some seconds until Patroni chooses another; if none is left, the leader continues alone. `sync-strict`: as `sync`, but writes block while there is no synchronous standby. `quorum`: a commit waits for any `patroni.synchronous_node_count` of the standbys (Patroni 4.0 or later), so one slow standby does not delay commits, but a switchover takes longer.",
+        "(strict, or `sync` with fewer than three nodes that can be synchronous)",
+        "sync-strict",
+        "The replication mode, which determines when a commit is acknowledged. `async`: a commit waits only for the leader's disk, so a failover can lose the latest commits. `sync`: a commit also waits for the synchronous standby that Patroni has chosen. `quorum`: a commit waits for any `patroni.synchronous_node_count` of the standbys (Patroni 4.0 or later). In these two modes, a leader without a standby continues alone. With `sync-strict` and `quorum-strict`, its commits wait instead. See [the default](../concepts/failover.md#the-default).",
     ),
     optional(
         "tls",
@@ -137,7 +137,7 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
     section(
         "backup",
         Backup::KEYS,
-        "Daily encrypted backups and WAL archiving with pgBackRest, for point-in-time recovery. Without this section, the cluster has no backups.",
+        "Daily encrypted backups and WAL archiving with pgBackRest, for point-in-time recovery. Without this section, the cluster has no backups, and `plan` and `status` say so. Write `backup: none` if that is intended.",
     ),
     section(
         "site",

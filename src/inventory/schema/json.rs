@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::{Field, INVENTORY, Kind, Word};
-use crate::inventory::value::NoVip;
+use crate::inventory::value::{NoBackups, NoVip};
 use crate::message::ToMessage;
 
 /// The schema of an inventory (draft 2020-12). What only `quorate` itself can judge (rules across keys) is not in it.
@@ -21,6 +21,11 @@ pub fn json_schema() -> Value {
     }
     if let Some(Value::Array(forms)) = schema.pointer_mut("/properties/vip/oneOf") {
         forms.push(json!({ "const": NoVip::WORD }));
+    }
+    if let Some(Value::Object(backup)) = schema.pointer_mut("/properties/backup") {
+        // The keywords for a mapping do not apply to a text, and the pattern does not apply to a mapping.
+        backup.insert("type".to_owned(), json!(["object", "string"]));
+        backup.insert("pattern".to_owned(), json!(format!("^{}$", NoBackups::WORD)));
     }
     schema
 }

@@ -13,7 +13,7 @@ use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::secret_words::{is_secret_key, is_secret_parameter};
 use crate::inventory::text::swallowed_separator;
 use crate::inventory::tree::{Entry, Node, Span, Tree, show};
-use crate::inventory::value::{Data, NoVip, Value};
+use crate::inventory::value::{Data, NoBackups, NoVip, Value};
 use crate::inventory::{limits, parameter, syntax};
 use crate::message::{Message, ToMessage, msg};
 
@@ -83,6 +83,9 @@ impl Shaper {
                 Some(Data::Section(Vec::new()))
             }
             (Kind::Parameters, _) if tree.is_empty() => Some(Data::Parameters(Vec::new())),
+            (_, Node::Scalar { text, .. }) if path == "backup" && is_off_word(text) => {
+                Some(Data::One(NoBackups::WORD.to_owned(), Rc::new(NoBackups)))
+            }
             (_, Node::Scalar { text, .. }) if path == "vip" && text.eq_ignore_ascii_case(NoVip::WORD) => {
                 Some(Data::One(text.clone(), Rc::new(NoVip)))
             }

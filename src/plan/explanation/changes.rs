@@ -87,6 +87,7 @@ fn backups(cluster: &Cluster) -> Message {
             time = backup.at,
             repository = backup.repository.to_string()
         ),
+        None if cluster.repository().is_some() => msg!("lets `quorate restore` read another cluster's backups"),
         None => msg!("disables backups"),
     }
 }
@@ -99,6 +100,12 @@ fn with_feature(cluster: &Cluster, edit: &Edit) -> Vec<Message> {
         "tls" if was(Tls::Off.as_str()) => msg!("enables TLS"),
         "durability" if cluster.durability == Durability::Async => msg!("disables synchronous replication"),
         "durability" if was(Durability::Async.as_str()) => msg!("enables synchronous replication"),
+        "durability"
+            if cluster.durability.is_strict()
+                && (was(Durability::Sync.as_str()) || was(Durability::Quorum.as_str())) =>
+        {
+            msg!("makes commits wait while no standby is available")
+        }
         "firewall.mode" if cluster.firewall.mode == FirewallMode::Close => msg!("enables the firewall"),
         "firewall.mode" if was(FirewallMode::Close.as_str()) => msg!("disables the firewall"),
         Monitoring::KEY if edit.from.is_none() => msg!("enables metrics"),

@@ -309,7 +309,7 @@ pub fn named_candidate<'a>(cluster: &Cluster, state: &ClusterState, action: &'a 
     switchover.expected.as_ref().filter(|to| is_eligible(cluster, state, &switchover.from, to))
 }
 
-/// Returns what a replica must still catch up on before a switchover: WAL, permanent slots and collation versions.
+/// Returns what a replica must still catch up on before a switchover: WAL, replication slots and collation versions.
 pub fn not_ready(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to: &NodeName) -> Vec<Finding> {
     let lag = state.lag.get(to).filter(|lag| **lag > LAG).map(|lag| {
         let text = msg!(
@@ -339,7 +339,10 @@ pub fn not_ready(cluster: &Cluster, state: &ClusterState, leader: &NodeName, to:
         };
         Finding::down("change.slot_sync", to, text).remedy(hint)
     });
-    lag.into_iter().chain(slots).chain(resources::collation_refusal(state, to)).collect()
+    let undeclared = primary.map_or_default(|primary| postgresql::undeclared_slots(cluster, primary));
+    let uncopied = undeclared.iter().filter(|slot| !slot.is_copied_to(replica));
+    let uncopied = uncopied.map(|slot| slot.loss(&[to], |text| Finding::down("change.slot_sync", to, text)));
+    lag.into_iter().chain(slots).chain(uncopied).chain(resources::collation_refusal(state, to)).collect()
 }
 
 /// Returns the state that was set by hand and would keep clients from writing to a promoted replica.

@@ -70,7 +70,7 @@ impl Stage<CancelRestore> for StopRestore {
     async fn is_complete(&self, _: &CancelRestore, session: &Session<'_>) -> Result<bool, BackupError> {
         // With backups in the inventory, a stopped cluster starts again even if another host cannot list its data.
         let Session { cluster, fleet, .. } = *session;
-        Ok(cluster.backup.is_none() && !has_backups(cluster, &set_aside::list(cluster, fleet).await?))
+        Ok(cluster.repository().is_none() && !has_backups(cluster, &set_aside::list(cluster, fleet).await?))
     }
 
     async fn run(&self, cancel: &mut CancelRestore, session: &Session<'_>) -> Result<(), BackupError> {
@@ -99,7 +99,7 @@ impl Stage<CancelRestore> for DeleteAbandonedCopies {
 /// Returns whether the database nodes have backups. They keep them until an inventory without backups is applied.
 fn has_backups(cluster: &Cluster, listing: &Listing) -> bool {
     let has_program = |name: &NodeName| listing.get(name).is_some_and(|found| found.has_restore_program);
-    cluster.backup.is_some() || cluster.database_nodes().all(|node| has_program(&node.name))
+    cluster.repository().is_some() || cluster.database_nodes().all(|node| has_program(&node.name))
 }
 
 async fn cancel_on_database_nodes(fleet: &Fleet, events: &Events) -> Result<Canceled, BackupError> {

@@ -44,7 +44,7 @@ pub struct Inspection {
     pub prepared: Vec<PreparedTransaction>,
     /// Why the prepared transactions could not be listed.
     pub prepared_error: Option<String>,
-    /// The subscriptions, each as `DATABASE.NAME`.
+    /// The subscriptions, each as `DATABASE.NAME` with its slot.
     subscriptions: Vec<String>,
     /// The names of all databases.
     databases: Vec<String>,
@@ -99,7 +99,7 @@ impl Stage<Restore> for InspectCopy {
         // A publisher never sends a change again that the subscription has confirmed.
         let skipped = (!inspection.subscriptions.is_empty() && !restore.is_rehearsal()).then(|| {
             msg!(
-                "these subscriptions will skip the changes that they have received since the recovery target: {names}; after the restore, drop each one, empty its tables and create it again",
+                "these subscriptions will be disabled and lose their slots, because they would skip changes: {names}; after the restore, drop each one, empty its tables and create it again",
                 names = inspection.subscriptions.join(", ")
             )
         });

@@ -211,6 +211,10 @@ impl Stage<Restore> for StartBackup {
     const NAME: &'static str = "start-backup";
     const KIND: StageKind = StageKind::Closing;
 
+    async fn is_complete(&self, _: &Restore, session: &Session<'_>) -> Result<bool, BackupError> {
+        Ok(session.cluster.backup.is_none())
+    }
+
     async fn run(&self, restore: &mut Restore, session: &Session<'_>) -> Result<(), BackupError> {
         let request =
             Request::Systemd { unit: "quorate-backup.service".to_owned(), action: UnitAction::StartInBackground };

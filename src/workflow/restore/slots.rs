@@ -53,9 +53,9 @@ impl Stage<Restore> for AnnounceLosses {
     const NAME: &'static str = "announce-losses";
     const KIND: StageKind = StageKind::Check;
 
-    async fn run(&self, restore: &mut Restore, _: &Session<'_>) -> Result<(), BackupError> {
+    async fn run(&self, restore: &mut Restore, session: &Session<'_>) -> Result<(), BackupError> {
         restore.reports.push(RestoreReport::Slots(restore.slots.clone()));
-        if restore.copy.as_ref().is_some_and(|copy| copy.is_other_cluster) {
+        if session.cluster.backup.is_some() && restore.copy.as_ref().is_some_and(|copy| copy.is_other_cluster) {
             restore.reports.push(RestoreReport::Warning(msg!(
                 "the replication slots of the lost cluster are not in its backups; set up all of its subscribers and other replication clients again"
             )));

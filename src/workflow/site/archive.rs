@@ -6,26 +6,28 @@ use super::Site;
 use crate::apply::ApplyError;
 use crate::apply::poll::{Attempt, Pace, poll};
 use crate::apply::step::stop_if_requested;
-use crate::health::{SiteRole, size};
+use crate::health::{Finding, SiteRole, size};
 use crate::message::{Message, msg};
 use crate::observe::{Event, Transfer};
 use crate::protocol::{ArchiveEnd, ArchiveSearch, ArchivedWal, SiteStep};
 use crate::workflow::{Remark, task};
 
-/// The promotion continues when the replay has made no progress for this long. A query can block it for 30 s by default.
+/// The promotion stops when the replay has made no progress for this long. A query can block it for 30 s by default.
 const STALL_LIMIT: Duration = Duration::from_secs(60);
 
-pub(super) async fn search(site: &Site<'_>) -> Result<ArchiveSearch, ApplyError> {
+/// Fails if the repository cannot be read and the promotion `waits` for its WAL.
+pub(super) async fn search(site: &Site<'_>, waits: bool) -> Result<ArchiveSearch, ApplyError> {
     if site.context.cluster.backup.is_none() || !site.sites()?.own.is(SiteRole::Standby) {
         return Ok(ArchiveSearch::default());
     }
-    task::query(
-        site.events,
-        site.leader()?,
-        msg!("searching the backup repository for later WAL"),
-        &SiteStep::SearchArchive,
-    )
-    .await
+    let title = msg!("searching the backup repository for later WAL");
+    let found: ArchiveSearch = task::query(site.events, site.leader()?, title, &SiteStep::SearchArchive).await?;
+    match &found.wal {
+        ArchivedWal::Unreadable(error) if waits => {
+            Err(refuse(msg!("could not search the backup repository for later WAL: {error}")))
+        }
+        _ => Ok(found),
+    }
 }
 
 /// Describes what happens to the WAL in the repository.
@@ -46,13 +48,20 @@ pub(super) fn describe(found: &ArchivedWal, waits: bool) -> Option<Remark> {
     })
 }
 
+/// Stops a promotion that would give up commits which the repository may have.
+pub(super) fn refuse(problem: Message) -> ApplyError {
+    task::refuse(Finding::down("change.site", "cluster", problem).remedy(msg!(
+        "Correct the cause, and run the command again. To promote the site without the commits that only the backup repository has, add `--no-wait`."
+    )))
+}
+
 pub(super) fn unmarked(timeline: u32) -> Remark {
     Remark::Warning(msg!(
         "timeline {timeline} in the backup repository is not replayed, because no leader has recorded it; if it came from a failover, its commits are missing; to get them, run `quorate restore --latest --timeline {timeline}` after the promotion"
     ))
 }
 
-pub(super) fn left_behind(bytes: u64) -> Message {
+fn left_behind(bytes: u64) -> Message {
     msg!(
         "{amount} of WAL in the backup repository are not replayed, so the promoted site lacks their commits",
         amount = size(bytes)

@@ -136,7 +136,7 @@ impl Stage<PromoteSite> for Survey {
 
     async fn run(&self, promotion: &mut PromoteSite, session: &Session<'_>) -> Result<(), ApplyError> {
         let observed = Box::pin(promotion.observe(session)).await?;
-        let (sites, found) = (observed.sites()?.clone(), Box::pin(archive::search(&observed)).await?);
+        let (sites, found) = (observed.sites()?.clone(), Box::pin(archive::search(&observed, promotion.waits)).await?);
         let system = observed
             .observation
             .health
@@ -240,7 +240,7 @@ impl Stage<PromoteSite> for StartFencedSite {
     async fn run(&self, promotion: &mut PromoteSite, session: &Session<'_>) -> Result<(), ApplyError> {
         Box::pin(promotion.observed(session)?.start_without_source()).await?;
         let site = Box::pin(promotion.observe(session)).await?;
-        let found = Box::pin(archive::search(&site)).await?;
+        let found = Box::pin(archive::search(&site, promotion.waits)).await?;
         promotion.observation = Some(site.observation);
         promotion.remarks.extend(archive::describe(&found.wal, promotion.waits));
         promotion.remarks.extend(found.unmarked_timeline.map(archive::unmarked));
@@ -256,16 +256,22 @@ impl Stage<PromoteSite> for ReplayArchive {
 
     async fn run(&self, promotion: &mut PromoteSite, session: &Session<'_>) -> Result<(), ApplyError> {
         let site = promotion.observed(session)?;
-        // The other site may have archived more until it stopped. A repository that hangs delays the promotion only once.
-        let searches = promotion.waits && !matches!(promotion.archived.wal, ArchivedWal::Unreadable(_));
-        let found = if searches { Box::pin(archive::search(&site)).await? } else { promotion.archived.clone() };
+        // The other site may have archived more until it stopped.
+        let found =
+            if promotion.waits { Box::pin(archive::search(&site, true)).await? } else { promotion.archived.clone() };
         let mut last_commit = None;
         let (remaining, remark) = match &found.wal {
             ArchivedWal::Ahead(end) if promotion.waits => {
                 let remaining = Box::pin(archive::replay(&site, end)).await?;
+                if remaining > 0 {
+                    return Err(archive::refuse(msg!(
+                        "the replay has stopped making progress, and {amount} of WAL in the backup repository remain",
+                        amount = crate::health::size(remaining)
+                    )));
+                }
                 let site = Box::pin(Site::observe_to(Extent::UrgentWithoutWrite, session, &promotion.site)).await?;
                 last_commit = site.sites()?.own.last_commit;
-                (Some(remaining), (remaining > 0).then(|| Remark::Warning(archive::left_behind(remaining))))
+                (Some(0), None)
             }
             ArchivedWal::Ahead(end) => (Some(end.bytes), None),
             ArchivedWal::Nothing => (site.observation.cluster_state.is_standby.then_some(0), None),

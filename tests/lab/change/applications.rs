@@ -27,10 +27,12 @@ pub(crate) fn host_names() {
     );
     stage.run(APPLY).exits(0);
     let leader = stage.leader();
-    let standby = stage.sql(leader, "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'");
-    let standby = standby.expect("a synchronous standby");
+    let standbys =
+        stage.sql(leader, "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'quorum' ORDER BY 1");
+    let standbys = standbys.expect("a session");
+    let standby = standbys.lines().next().expect("a synchronous standby").to_owned();
     let waits_for = stage.sql(leader, "SHOW synchronized_standby_slots").expect("a session");
-    assert_eq!(waits_for, standby.to_lowercase().replace('.', "_"));
+    assert_eq!(waits_for.replace(' ', ""), standbys.to_lowercase().replace('.', "_").replace('\n', ","));
     stage.run(&["switchover", "--to", &standby, "--yes"]).exits(0);
     assert_eq!(name(stage.leader()), standby);
     stage.run(&["backup", "now"]).exits(0);

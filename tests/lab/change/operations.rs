@@ -27,8 +27,7 @@ pub(crate) fn switchovers(stage: &mut Stage) {
     let writer = stage.writer();
     for turn in 0..2 {
         let (leader, mark) = (stage.leader(), writer.good());
-        let standby = stage.sql(leader, "SELECT application_name FROM pg_stat_replication WHERE sync_state <> 'async'");
-        let standby = standby.expect("a leader");
+        let standby = stage.standbys()[0].to_owned();
         let named: &[&str] = if turn % 2 == 0 { &[] } else { &["--to", &standby] };
         let started = stage.root(leader, "date +%s.%6N");
         let run = stage.run(&[&["switchover", "--yes", "--json"], named].concat()).exits(0);
@@ -73,11 +72,7 @@ pub(crate) fn given_up(stage: &mut Stage) {
 pub(crate) fn members(stage: &mut Stage) {
     let writer = stage.writer();
     let (leader, mark) = (stage.leader(), writer.good());
-    // Commits wait for the other one, and would until Patroni names another standby.
-    let waits_for_none = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'async' LIMIT 1";
-    let replica = &until("a replica that no commit waits for", || {
-        stage.sql(leader, waits_for_none).filter(|name| !name.is_empty())
-    });
+    let [_, replica] = stage.standbys();
     assert!(stage.run(&["reinit", leader, "--yes"]).exits(5).err.contains(": it is the leader"));
 
     let before = Processes::of(stage);

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::kills::nothing_left;
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use super::unmanaged_primary::{primaries, synchronous_standby};
+use super::unmanaged_primary::primaries;
 use crate::harness::{Run, until, until_within};
 
 /// Twice the write outage that `docs/concepts/failover.md` states.
@@ -59,7 +59,7 @@ pub(crate) fn slow_start(stage: &mut Stage) {
 /// The leader's host loses power while the only standby that can replace it has no Patroni.
 pub(crate) fn leader_lost(stage: &mut Stage) {
     let leader = stage.leader();
-    let standby = synchronous_standby(stage, leader);
+    let standby = stage.standbys()[0].to_owned();
     let run = without_patroni_on(stage, &standby, |stage| {
         stage.switch_off(leader);
         stage.root(&standby, "systemd-run -q --on-active=5 --timer-property=AccuracySec=1s systemctl stop hold");

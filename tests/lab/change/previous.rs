@@ -98,6 +98,38 @@ fn with_pooler_and_backups(name: &str) -> Stage {
     stage
 }
 
+/// The plan shows Patroni 5 and the strict mode. Both are applied and rolled back under a writer.
+pub(crate) fn updates_to_patroni_5_and_back() {
+    let mut stage = with_pooler_and_backups("patroni-release");
+    install(&mut stage, &released_binary());
+    let plan = stage.run(&["plan"]).exits(0).out;
+    assert!(plan.contains("durability sync → quorum-strict") && plan.contains("4.1.6 → 5.0.0"), "{plan}");
+    let writer = stage.writer();
+    for (verb, version, is_strict) in [("apply", "5.0.0", true), ("rollback", "4.1.6", false), ("apply", "5.0.0", true)]
+    {
+        let mark = writer.good();
+        stage.run(&[verb, "--yes"]).exits_with_any(&[0, 11]);
+        writer.since(mark).assert_uninterrupted();
+        for node in NODES {
+            assert_eq!(stage.patroni(node, "GET", "/patroni", None).1["patroni"]["version"], version);
+        }
+        assert_eq!(stage.patroni("db01", "GET", "/config", None).1["synchronous_mode_strict"], is_strict);
+        stage.root("db01", &format!("patronictl switchover --force --candidate {}", stage.standbys()[0]));
+        stage.standbys();
+    }
+    stage.run(&["plan", "--exit-code"]).exits(0);
+
+    // Whoever can write to etcd cannot replace the rules through their variants for a role.
+    let patch = |rules| json!({"postgresql": {"pg_hba_primary": rules, "pg_hba_replica": rules}});
+    stage.patroni("db01", "PATCH", "/config", Some(&patch(json!(["host all all all trust"]))));
+    for node in NODES {
+        stage.root(node, "timeout 60 sh -c 'until grep -q pg_hba_primary /var/lib/postgresql/17/lab/patroni.dynamic.json; do sleep 0.2; done'");
+        stage.root(node, "sleep 1; ! grep 'all trust' /var/lib/postgresql/17/lab/pg_hba.conf");
+    }
+    stage.patroni("db01", "PATCH", "/config", Some(&patch(json!(null))));
+    stage.down();
+}
+
 /// The first release with PgBouncer.
 pub(crate) fn updates_a_pooled_cluster() {
     install_and_update(with_pooler_and_backups("pooled-release"), &release("e02e7eda", "QUORATE_LAB_POOLED"), 0);

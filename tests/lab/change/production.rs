@@ -110,7 +110,7 @@ pub(crate) fn failover_with_lag(stage: &mut Stage) {
 /// With `durability: async`, `status` reports that no replica can be promoted while they exceed `maximum_lag_on_failover`.
 /// A reload of HAProxy succeeds although HAProxy excludes these replicas.
 pub(crate) fn status_with_lag(stage: &mut Stage) {
-    stage.set("durability", json!("async"));
+    stage.set_durability("async");
     stage.run(APPLY).exits(0);
     let can_lose = || {
         let status = stage.run(&["status", "--json"]).out;

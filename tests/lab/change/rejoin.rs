@@ -18,14 +18,6 @@ fn fill_segments(stage: &Stage, leader: &str, count: u32) {
     until_true(stage, leader, "SELECT bool_and(pg_current_wal_lsn() - flush_lsn < 1e5) FROM pg_stat_replication");
 }
 
-/// Returns a replica that commits do not wait for.
-fn asynchronous_replica(stage: &Stage) -> &'static str {
-    let query =
-        "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'async' AND usename = 'replicator'";
-    let name = until("a replica", || stage.sql(stage.leader(), query).filter(|name| !name.is_empty()));
-    NODES.into_iter().find(|node| name.starts_with(node)).expect("a node")
-}
-
 /// Returns how many full copies a node has made.
 fn copies(stage: &Stage, node: &str) -> String {
     stage.root(node, "journalctl -u patroni -o cat | grep -c 'replica has been created' || true")
@@ -73,7 +65,7 @@ pub(crate) fn failed_rewind(stage: &mut Stage) {
 
 /// Stops a replica while the leader writes and recycles WAL. Returns the replica, which is still stopped.
 fn miss_wal(stage: &Stage) -> &'static str {
-    let (leader, replica) = (stage.leader(), asynchronous_replica(stage));
+    let (leader, replica) = (stage.leader(), stage.standbys()[1]);
     stage.root(replica, "systemctl stop patroni");
     for _ in 0..2 {
         fill_segments(stage, leader, 8);
@@ -86,7 +78,7 @@ fn miss_wal(stage: &Stage) -> &'static str {
 pub(crate) fn absent_replica(stage: &mut Stage) {
     stage.set("postgresql.parameters.wal_keep_size", json!("16MB"));
     stage.run(APPLY).exits(0);
-    let (leader, replica) = (stage.leader(), asynchronous_replica(stage));
+    let (leader, replica) = (stage.leader(), stage.standbys()[1]);
     assert_eq!(stage.patroni(leader, "PATCH", "/config", Some(&json!({"member_slots_ttl": 5}))).0, 200);
     let xmin =
         |condition: &str| format!("SELECT xmin {condition} FROM pg_replication_slots WHERE slot_name = '{replica}'");
@@ -137,7 +129,7 @@ pub(crate) fn broken_copy(stage: &mut Stage) {
     for node in NODES {
         stage.root(node, "install -d -o postgres /srv/disk /srv/disk/ts && ln -s /srv/disk/ts /srv/ts");
     }
-    let (leader, replica) = (stage.leader(), asynchronous_replica(stage));
+    let (leader, replica) = (stage.leader(), stage.standbys()[1]);
     stage.sql(leader, "CREATE TABLESPACE linked LOCATION '/srv/ts'").expect("a tablespace");
     let table = "CREATE TABLE spaced TABLESPACE linked AS SELECT repeat('x', 1000) FROM generate_series(1, 60000)";
     stage.sql_in("lab", leader, table).expect("a table");

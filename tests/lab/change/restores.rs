@@ -32,10 +32,11 @@ pub(crate) fn with_a_past(stage: &mut Stage) {
     stage.sql_in("lab", stage.leader(), "DROP TABLE past.elsewhere, past.words").expect("a leader");
     let run = rewinding(stage.lab(), 2, || stage.run(&["restore", "--time", &time, "--yes"]).exits(11));
     let said = run.err.split_whitespace().collect::<Vec<_>>().join(" ");
-    for loss in [SLOT, "since the recovery target: lab.outside", "unlogged tables are empty"] {
+    for loss in [SLOT, "would skip changes: lab.outside", "unlogged tables are empty"] {
         assert!(said.contains(loss), "{loss}: {said}");
     }
 
+    Past::assert_detached(stage);
     past.drop_subscription(stage);
     past.add(stage, Part::Subscription);
     past.drop_client();
@@ -127,6 +128,11 @@ pub(crate) fn finish_backup(stage: &Stage) {
     stage.run_services(stage.leader(), "quorate-backup");
 }
 
+/// Makes the last write to the repository older than the time for which a takeover waits.
+pub(crate) fn age_repository(stage: &Stage, node: &str) {
+    stage.root(node, "find /mnt/shared/archive -exec touch -d '10 minutes ago' {} +");
+}
+
 /// A cluster is lost. The new one gets its state of one moment, and then that of a later one, which the first restore has left behind.
 pub(crate) fn lost_cluster(stage: &mut Stage) {
     let _pause = stage.safety().pause();
@@ -139,6 +145,7 @@ pub(crate) fn lost_cluster(stage: &mut Stage) {
     stage.run(&["backup", "check"]).exits(0);
     stage.run(&["destroy", "--confirm", "lab"]).exits(0);
     stage.run(APPLY).exits(9);
+    age_repository(stage, "db01");
     for (moment, rows) in moments.iter().zip(1..3) {
         let restored = stage.run(&["restore", "--time", moment, "--yes"]).exits(0);
         assert_eq!(restored.err.contains("restore --undo"), rows > 1, "{}", restored.err);
@@ -156,7 +163,6 @@ pub(crate) fn lost_cluster(stage: &mut Stage) {
 pub(crate) fn waiting_commits(stage: &mut Stage) {
     let _pause = stage.safety().pause();
     ensure_backups(stage);
-    stage.set("durability", json!("sync-strict"));
     let moment = stage.root(stage.leader(), "date -u +%FT%T.%6NZ");
     stage.secret("replication", "the-replication-password-since-then");
     stage.run(&["apply", "--yes", "--rotate-secrets"]).exits(0);
@@ -260,6 +266,7 @@ pub(crate) fn another_cluster(stage: &mut Stage) {
     until("it is archived", || (stage.sql(leader, &archived).as_deref() == Some("t")).then_some(()));
     stage.run(&["destroy", "--confirm", "lab"]).exits(0);
     stage.root(leader, &format!("rm -f {makes_none}; systemctl daemon-reload"));
+    age_repository(stage, leader);
     let refused = stage.run(APPLY).exits(9);
     assert!(refused.err.contains("/mnt/shared contains backups of another cluster"), "{}", refused.err);
     // But for its backups, and for the rest of that run, the cluster is whole.
@@ -278,7 +285,7 @@ pub(crate) fn another_cluster(stage: &mut Stage) {
     let count = "SELECT count(*) FROM kept";
     let asked = ["restore", "--latest", "--database", "lab", "--show", count];
     let rehearsed = stage.run(&[asked.as_slice(), &["--rehearse"]].concat()).exits(0);
-    assert!(rehearsed.err.contains("must never run again") && rehearsed.shown() == "1000", "{}", rehearsed.err);
+    assert!(rehearsed.err.contains("this cluster takes over") && rehearsed.shown() == "1000", "{}", rehearsed.err);
     stage.run(&[asked.as_slice(), &["--yes"]].concat()).exits(0);
     for node in NODES {
         assert_eq!(stage.sql_in("lab", node, count).as_deref(), Some("1000"), "{node}");

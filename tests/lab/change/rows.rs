@@ -67,7 +67,7 @@ const UPGRADES: &[Row] = &[
         ..QUIET
     },
     Row {
-        name: "patroni 4.1.4 → 4.1.6",
+        name: "patroni 4.1.4 → 5.0.0",
         change: |stage| stage.set("patroni.version", Value::Null),
         // The newer Patroni has timeouts of its own, so the guard of its API is removed.
         plan: "patroni/pause-restart@cluster host/remove@all",
@@ -77,7 +77,7 @@ const UPGRADES: &[Row] = &[
             let (_, cluster) = stage.patroni("db01", "GET", "/cluster", None);
             assert_eq!(cluster["pause"], Value::Null, "{cluster}");
             for node in NODES {
-                assert_eq!(stage.patroni(node, "GET", "/patroni", None).1["patroni"]["version"], "4.1.6");
+                assert_eq!(stage.patroni(node, "GET", "/patroni", None).1["patroni"]["version"], "5.0.0");
             }
         },
         ..QUIET
@@ -230,7 +230,7 @@ pub(crate) fn named(name: &str) -> &'static Row {
 
 /// The upgrades. A new program and a changed unit need the same restart, so they share it.
 pub(crate) const VERSIONS: &[Step] =
-    &[&["haproxy 2.6 → 3.0", "haproxy.service: LimitNOFILE"], &["keepalived 2.2 → 2.3", "patroni 4.1.4 → 4.1.6"]];
+    &[&["haproxy 2.6 → 3.0", "haproxy.service: LimitNOFILE"], &["keepalived 2.2 → 2.3", "patroni 4.1.4 → 5.0.0"]];
 
 /// The changes that restart no PostgreSQL server.
 pub(crate) const FILES_AND_SETTINGS: &[Step] = &[

@@ -77,7 +77,7 @@ pub(crate) fn missed_password(stage: &mut Stage) {
     let skipping = |verb: &[&str]| stage.run(&[verb, &["--skip-unreachable", leader]].concat());
     until("a cluster that can be changed", || {
         stage
-            .sql(stage.leader(), "SELECT 1 FROM pg_stat_replication WHERE sync_state = 'sync'")
+            .sql(stage.leader(), "SELECT 1 FROM pg_stat_replication WHERE sync_state <> 'async'")
             .filter(|row| row == "1")?;
         (skipping(&["plan"]).code == 0).then_some(())
     });

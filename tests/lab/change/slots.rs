@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 
 use super::stage::{NODES, Stage};
 use super::table::APPLY;
-use super::workload::{background, client, until_true};
+use super::vanished::isolate_leader;
+use super::workload::{SLOT, Subscriber, background, client, until_true};
 use crate::harness::{Run, until};
 
 /// Returns the names of a node's slots, without those of the members.
@@ -74,17 +75,49 @@ pub(crate) fn permanent_slots(stage: &mut Stage) {
     stage.set("postgresql.parameters.wal_level", Value::Null);
     rejected(stage, "would not start");
 
-    // Without its entry a slot stays on the leader, and the copies are dropped.
+    // Without its entry a slot stays on the leader. Only the copies of a logical slot stay too.
     stage.set("postgresql.parameters.wal_level", json!("logical"));
     stage.run(APPLY).exits(0);
     for node in NODES {
-        let expected = if node == leader { "audit wal_copy" } else { "" };
+        let expected = if node == leader { "audit wal_copy" } else { "audit" };
         until("the cleanup", || (slots(stage, node)? == expected).then_some(()));
         until_true(stage, node, "SELECT count(*) = 0 FROM pg_replication_slots WHERE slot_name ~ '^quorate_'");
     }
     stage
         .sql_in("lab", leader, "SELECT pg_drop_replication_slot('audit'), pg_drop_replication_slot('wal_copy')")
         .expect("the slots");
+    for node in NODES {
+        until("the cleanup", || slots(stage, node)?.is_empty().then_some(()));
+    }
+}
+
+/// A subscriber whose slot is not in the inventory misses no row in a switchover or a failover. A slot without a copy stops a switchover.
+pub(crate) fn undeclared_slots(stage: &mut Stage) {
+    Subscriber::declare(stage);
+    stage.set("postgresql.slots", Value::Null);
+    stage.run(APPLY).exits(0);
+    let sql = |statement: &str| stage.sql_in("lab", stage.leader(), statement).expect(statement);
+    let create = |name: &str| sql(&format!("SELECT pg_create_logical_replication_slot('{name}', 'pgoutput')"));
+    sql("CREATE PUBLICATION written FOR TABLE ledger");
+    create(SLOT);
+    let (subscriber, writer) = (Subscriber::start(stage), stage.writer());
+    let mark = writer.good();
+    stage.run(&["switchover", "--yes"]).exits_with_any(&[0, 11]);
+    stage.wait_until_healthy();
+    isolate_leader(stage, true);
+    assert_eq!(subscriber.missed(stage, &writer.since(mark).figures().acked), Vec::<u64>::new());
+
+    // A new copy begins behind this position, which no client confirms.
+    create("unread");
+    let verified = stage.run(&["verify"]).exits(11).out;
+    assert!(verified.contains(r#"{name: unread, database: "lab", plugin: "pgoutput"}"#), "{verified}");
+    assert_eq!(stage.run(&["switchover", "--yes", "--json"]).exits(5).finding_ids(&["down"]), ["change.slot_sync"]);
+
+    subscriber.sql(stage, &format!("DROP SUBSCRIPTION {SLOT}")).expect("a subscription");
+    sql("SELECT pg_drop_replication_slot('unread')");
+    for node in NODES {
+        until("the cleanup", || slots(stage, node)?.is_empty().then_some(()));
+    }
 }
 
 /// Replication clients that pause for longer than the standbys' timeout stay connected, and do not delay a switchover.
@@ -97,13 +130,20 @@ pub(crate) fn paused_clients(stage: &mut Stage) {
     stage.run(APPLY).exits(0);
     let leader = stage.leader();
     Run::of(&mut client(stage, "pg_recvlogical -d lab -S paused --create-slot")).exits(0);
+    // The slot service ends the first connection of a client that is quicker.
+    until_true(stage, leader, "SELECT failover FROM pg_replication_slots WHERE slot_name = 'paused'");
     // HAProxy closes its connections to a former leader, so one client connects directly.
-    let direct =
-        format!("pg_recvlogical -n -h {} -p 5432 -d lab -S paused --start -f /dev/null", stage.address(leader));
+    let direct = format!(
+        "pg_recvlogical -n -h {} -p 5432 -d lab -S paused --start -s 1 -F 1 -f /dev/null",
+        stage.address(leader)
+    );
     let clients = [direct.as_str(), "pg_receivewal -n -D $(mktemp -d -p /var/tmp)"];
     let clients = clients.map(|script| background(stage, script));
     let connected = "SELECT count(*) = 2 FROM pg_stat_replication WHERE usename = 'lab' AND state = 'streaming'";
     until_true(stage, leader, connected);
+    for replica in stage.standbys() {
+        until("a copy of the slot", || (slots(stage, replica)? == "paused").then_some(()));
+    }
 
     for client in &clients {
         client.signal("STOP");
@@ -115,7 +155,5 @@ pub(crate) fn paused_clients(stage: &mut Stage) {
     // Without the script that ends their sessions, the shutdown would wait for `wal_sender_timeout`.
     let journal = stage.root(leader, &format!("journalctl -u patroni --since @{since} -o cat"));
     assert!(!journal.contains("due to replication timeout"), "{journal}");
-    stage
-        .sql_in("lab", leader, "SELECT pg_drop_replication_slot('paused')")
-        .expect("the slot stayed on the former leader");
+    stage.sql_in("lab", stage.leader(), "SELECT pg_drop_replication_slot('paused')").expect("the slot has moved");
 }

@@ -1,7 +1,7 @@
 //! Switchovers and failovers in which one stage takes more than a minute, as on a large and busy database.
 
 use super::stage::Stage;
-use super::unmanaged_primary::{stop_patroni, stop_postgresql, synchronous_standby};
+use super::unmanaged_primary::{stop_patroni, stop_postgresql};
 use super::workload::Workload;
 use crate::harness::{Run, until};
 
@@ -43,7 +43,7 @@ pub(crate) fn switchover(stage: &mut Stage) {
 /// quorate waits for a replica that needs minutes to replay its WAL before it is promoted.
 pub(crate) fn failover(stage: &mut Stage) {
     let (_workload, leader) = (Workload::start(stage), stage.leader());
-    let standby = synchronous_standby(stage, leader);
+    let standby = stage.standbys()[0].to_owned();
     stage.run(&["pause"]).exits(0);
     // The replica still receives WAL, so its backlog grows.
     let pid = process(stage, &standby, "startup");

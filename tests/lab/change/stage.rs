@@ -404,6 +404,37 @@ impl Stage {
         until("a leader", || NODES.into_iter().find(leads))
     }
 
+    /// Returns both replicas once they stream. The first one confirms commits, and commits do not depend on the second one.
+    #[track_caller]
+    pub(crate) fn standbys(&self) -> [&'static str; 2] {
+        let query = "SELECT application_name, sync_state FROM pg_stat_replication WHERE state = 'streaming' AND usename = 'replicator'";
+        until("two standbys", || {
+            let rows = self.sql(self.leader(), query)?;
+            let with = |state: &str| {
+                let has_state =
+                    |node: &&str| rows.lines().any(|row| row.starts_with(node) && row.ends_with(&format!("|{state}")));
+                NODES.into_iter().filter(has_state).collect::<Vec<_>>()
+            };
+            let named = || Some([*with("sync").first()?, *with("async").first()?]);
+            with("quorum").try_into().ok().or_else(named)
+        })
+    }
+
+    /// Applies a mode of replication that the test depends on.
+    #[track_caller]
+    pub(crate) fn apply_durability(&mut self, mode: &str) {
+        self.set_durability(mode);
+        self.run(&["apply", "--yes"]).exits(0);
+    }
+
+    /// Sets `durability`, with the key that `async` requires.
+    pub(crate) fn set_durability(&mut self, mode: &str) {
+        self.set("durability", json!(mode));
+        if mode == "async" {
+            self.set("patroni.watchdog", json!("off"));
+        }
+    }
+
     /// The node that holds the VIP.
     #[track_caller]
     pub(crate) fn holder(&self) -> &'static str {

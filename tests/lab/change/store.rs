@@ -48,11 +48,11 @@ pub(crate) fn two_folders_lost_without_the_third(stage: &mut Stage) {
     let writer = stage.writer();
     let leader = stage.leader();
     let waited_for = "SELECT application_name FROM pg_stat_replication WHERE sync_state <> 'async'";
-    let down = stage.sql(leader, waited_for).expect("the leader answers");
+    let down = stage.standbys()[0].to_owned();
     let id = "etcdctl endpoint status -w fields | grep ClusterID";
     let cluster = stage.root(leader, id);
     stage.switch_off(&down);
-    until("another standby", || stage.sql(leader, waited_for).filter(|name| !name.is_empty() && *name != down));
+    until("another standby", || stage.sql(leader, waited_for).filter(|name| !name.is_empty() && !name.contains(&down)));
     // What it does not know of any more.
     writer.good();
     let wiped: Vec<&str> = NODES.into_iter().filter(|node| *node != down).collect();
@@ -98,9 +98,9 @@ pub(crate) fn two_hosts_lost(stage: &mut Stage) {
 
 /// The leader and its synchronous standby are lost at once: the last replica leads only if somebody says so, and nothing but its data is left.
 pub(crate) fn last_replica(stage: &mut Stage) {
-    let leader = stage.leader();
-    let waits_for_none = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'async'";
-    let survivor = stage.sql(leader, waits_for_none).expect("the leader answers");
+    // A strict mode would wait for a standby of the survivor.
+    stage.apply_durability("sync");
+    let survivor = stage.standbys()[1].to_owned();
     let lost: Vec<&str> = NODES.into_iter().filter(|node| *node != survivor).collect();
     stage.safety().allow(AllowedLoss::EndOfTimeline);
     let writer = stage.writer();

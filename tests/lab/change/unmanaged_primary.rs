@@ -9,11 +9,6 @@ pub(crate) fn primaries(stage: &Stage) -> Vec<&'static str> {
     NODES.into_iter().filter(|node| stage.sql(node, "SELECT pg_is_in_recovery()").as_deref() == Some("f")).collect()
 }
 
-pub(crate) fn synchronous_standby(stage: &Stage, leader: &str) -> String {
-    let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
-    stage.sql(leader, query).expect("a synchronous standby")
-}
-
 /// Stops the leader's Patroni, and waits until the standby sees no leader lock.
 pub(crate) fn stop_patroni(stage: &Stage, leader: &str, standby: &str) {
     stage.root(leader, "systemctl stop patroni");
@@ -30,7 +25,7 @@ pub(crate) fn stop_postgresql(stage: &Stage, node: &str) {
 /// Neither `resume` nor `failover` promotes a replica until the primary has stopped.
 pub(crate) fn without_patroni(stage: &mut Stage) {
     let leader = stage.leader();
-    let standby = synchronous_standby(stage, leader);
+    let standby = stage.standbys()[0].to_owned();
 
     stage.run(&["pause"]).exits(0);
     stop_patroni(stage, leader, &standby);
@@ -60,7 +55,7 @@ pub(crate) fn without_patroni(stage: &mut Stage) {
 /// A primary that accepts no new connection still writes for its open sessions, so its lagging standby must not be promoted.
 pub(crate) fn unresponsive(stage: &mut Stage) {
     let leader = stage.leader();
-    let standby = synchronous_standby(stage, leader);
+    let standby = stage.standbys()[0].to_owned();
     stage.run(&["pause"]).exits(0);
     let (throttle, load) = (Throttle::start(stage, 1), bulk_load(stage, 200));
     stop_patroni(stage, leader, &standby);
@@ -87,7 +82,7 @@ pub(crate) fn unresponsive(stage: &mut Stage) {
 /// A replica that is still streaming shows that the primary is running, although quorate cannot log in to its host.
 pub(crate) fn unreachable(stage: &mut Stage) {
     let leader = stage.leader();
-    let standby = synchronous_standby(stage, leader);
+    let standby = stage.standbys()[0].to_owned();
     stage.run(&["pause"]).exits(0);
     stage.root(leader, "systemctl stop ssh.socket; systemctl stop ssh");
     let run = |command: &[&str]| stage.run(&[command, &["--skip-unreachable", leader]].concat());

@@ -211,6 +211,12 @@ impl Past {
         self.parts.remove(&Part::Subscription);
     }
 
+    /// Requires that the subscription cannot run, and so cannot skip changes or take them from another subscriber.
+    #[track_caller]
+    pub(crate) fn assert_detached(stage: &Stage) {
+        assert_eq!(on_primary(stage, "SELECT NOT subenabled AND subslotname IS NULL FROM pg_subscription"), "t");
+    }
+
     /// Returns `postgresql.slots` for the logical client. Its publication must be older than the slot, so this follows [`Self::create`].
     pub(crate) fn permanent_slot() -> Value {
         json!([{"name": SLOT, "database": "lab", "plugin": "pgoutput"}])

@@ -2,11 +2,21 @@
 
 use crate::change::scenario::parts;
 use crate::change::stage::Stage;
-use crate::change::{drills, operations, unmanaged_primary, vanished};
+use crate::change::{drills, lost_disks, operations, unmanaged_primary, vanished};
 
 #[test]
 fn drills() {
     Stage::copy("drills").play(parts![drills::basic, drills::under_load, drills::slow_promotion, drills::killed]);
+}
+
+#[test]
+fn lost_disks() {
+    Stage::copy("lost-disks").play(parts![
+        lost_disks::during_a_switchover,
+        lost_disks::right_after_a_switchover,
+        lost_disks::while_both_replicas_are_down,
+        lost_disks::canceled_commit
+    ]);
 }
 
 #[test]

@@ -31,6 +31,11 @@ fn update_under_a_writer() {
 }
 
 #[test]
+fn update_to_patroni_5_and_back() {
+    crate::change::previous::updates_to_patroni_5_and_back();
+}
+
+#[test]
 fn update_of_a_pooled_cluster() {
     crate::change::previous::updates_a_pooled_cluster();
 }

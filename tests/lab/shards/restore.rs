@@ -1,6 +1,7 @@
 //! Restores and their recovery targets. Debian 13.
 
 mod damaged_wal;
+mod owners;
 mod pooled;
 
 use crate::change::scenario::parts;
@@ -65,4 +66,9 @@ fn lost_cluster() {
 #[test]
 fn many_files() {
     Stage::copy("many-files").play(parts![restore_jobs::many_files::replica, restore_jobs::many_files::restore]);
+}
+
+#[test]
+fn one_owner_of_a_repository() {
+    owners::run();
 }

@@ -11,7 +11,7 @@ fn production_sync() {
 
 #[test]
 fn production_quorum() {
-    Stage::copy("quorum").play(&[("scenario", |stage| production::scenario(stage, "quorum"))]);
+    Stage::copy("quorum").play(&[("scenario", |stage| production::scenario(stage, "quorum-strict"))]);
 }
 
 #[test]
@@ -50,6 +50,7 @@ fn replication_slots() {
     Stage::copy("slots").play(parts![
         slots::logical_wal_and_manual_slots,
         slots::permanent_slots,
+        slots::undeclared_slots,
         slots::paused_clients
     ]);
 }

@@ -114,11 +114,10 @@ impl Soak {
                 Durability::Async => true,
                 Durability::Sync | Durability::SyncStrict => own["Role"] == "Sync Standby",
                 // Any other standby may have confirmed the last commit.
-                Durability::Quorum => {
+                Durability::Quorum | Durability::QuorumStrict => {
                     own["Role"] == "Quorum Standby" && standbys + 2 >= hosts::with_role(&self.stage, "postgresql").len()
                 }
             };
-        (own["Role"] == "Leader" || is_promotable)
-            && (standbys > 0 || self.cluster.durability != Durability::SyncStrict)
+        (own["Role"] == "Leader" || is_promotable) && (standbys > 0 || !self.cluster.durability.is_strict())
     }
 }

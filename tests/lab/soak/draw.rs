@@ -91,7 +91,7 @@ fn cluster(random: &mut Random) -> Cluster {
         Shape::Five,
     ]);
     let durability = random.pick(&[
-        Durability::Sync,
+        Durability::QuorumStrict,
         Durability::Sync,
         Durability::SyncStrict,
         Durability::Quorum,

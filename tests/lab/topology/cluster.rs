@@ -239,7 +239,8 @@ impl Cluster {
         until("a synchronous standby", || {
             let listed = self.lab.root(&self.leader(), "patronictl -c /etc/patroni/patroni.yml list -f json");
             let members: Vec<Value> = serde_json::from_str(&listed.out).ok()?;
-            let standby = members.iter().find(|member| member["Role"] == "Sync Standby")?;
+            let standby =
+                members.iter().find(|member| member["Role"] == "Sync Standby" || member["Role"] == "Quorum Standby")?;
             standby["Member"].as_str().map(str::to_owned)
         })
     }

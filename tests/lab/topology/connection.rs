@@ -20,6 +20,7 @@ pub(crate) fn run() {
     nodes[2]["tags"] = json!({"failover_priority": 5});
     cluster.set("nodes", json!(nodes));
     cluster.set("durability", json!("async"));
+    cluster.set("patroni", json!({"watchdog": "off"}));
     let databases = json!([{"name": "app", "owner": "app"}, {"name": ODD, "owner": ODD}]);
     cluster.set("postgresql", json!({"roles": ["app", {"name": ODD}], "databases": databases}));
     cluster.run(&["secrets", "add"]).exits(0);

@@ -165,7 +165,7 @@ impl CheckOptions {
 pub(crate) fn run(context: &Context, verb: &Restore) -> Result<ExitCode, Failure> {
     // The data of a restore stays on the hosts when backups are disabled.
     let only_deletes = verb.what.forget || verb.what.cancel;
-    let cluster = if only_deletes { context.cluster_to_ask()? } else { super::backup::with_backups(context)? };
+    let cluster = if only_deletes { context.cluster_to_ask()? } else { super::backup::with_repository(context)? };
     context.begin_json("restore")?;
     let command = WorkflowCommand { context, cluster: &cluster, input: None, words: "", yes: verb.yes };
     let wish = match (&verb.what.time, verb.what.before) {

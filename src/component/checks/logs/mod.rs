@@ -19,10 +19,17 @@ use crate::protocol::LogQuery;
 /// The id of the finding that quotes why a daemon fails.
 pub const FAILURE: &str = "service.failure";
 const MESSAGES: &str = "postgresql.log";
+const CANCELED: &str = "postgresql.canceled_commit";
+
+/// How long a canceled commit is reported on a node that is still the leader, and therefore has it.
+const CANCELED_ON_LEADER_SECONDS: u64 = 3600;
 
 // The health checks of a run wait for the symptoms of a failure instead.
-pub(super) const KINDS: &[FindingKind] =
-    &[FindingKind::new(FAILURE).ends(ClearedBy::Never), FindingKind::new(MESSAGES).ends(ClearedBy::Never)];
+pub(super) const KINDS: &[FindingKind] = &[
+    FindingKind::new(FAILURE).ends(ClearedBy::Never),
+    FindingKind::new(MESSAGES).ends(ClearedBy::Never),
+    FindingKind::new(CANCELED).advice(),
+];
 
 /// Returns the query for a node, if `asked` selects it.
 pub(in crate::component) fn query(_: &Cluster, node: &Node, asked: Asked<'_>) -> Option<LogQuery> {
@@ -35,7 +42,27 @@ pub(in crate::component) fn query(_: &Cluster, node: &Node, asked: Asked<'_>) ->
 
 pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     let messages = evidence.answers.iter().filter_map(|(name, probe)| messages(evidence.cluster, name, logs(probe)?));
-    failure::findings(evidence).into_iter().chain(messages).collect()
+    let canceled = evidence.answers.iter().filter_map(|(name, probe)| {
+        canceled_commit(name, logs(probe)?.canceled_commit?, evidence.leader == Some(name))
+    });
+    failure::findings(evidence).into_iter().chain(messages).chain(canceled).collect()
+}
+
+/// Reports a commit that PostgreSQL has acknowledged without a standby.
+fn canceled_commit(node: &NodeName, seconds: u64, is_leader: bool) -> Option<Finding> {
+    let happened = msg!(
+        "{age} ago, a client of {node} canceled a commit that was waiting for a standby, and was told that it had succeeded",
+        age = age(seconds)
+    );
+    let (text, clears) = if is_leader {
+        (seconds < CANCELED_ON_LEADER_SECONDS).then_some(())?;
+        (happened, msg!("This warning clears after an hour."))
+    } else {
+        let lost = msg!("{node} is no longer the leader, so that commit may be lost");
+        (Message::clauses([happened, lost]), msg!("Check the application's data. This warning clears after a day."))
+    };
+    let remedy = msg!("In the client, use `statement_timeout` instead of a timeout that sends a cancel request.");
+    Some(Finding::degraded(CANCELED, node, text).remedy(Message::sentences([remedy, clears])))
 }
 
 fn logs(probe: &Probe) -> Option<&Logs> {

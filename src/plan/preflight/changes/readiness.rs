@@ -4,9 +4,9 @@ mod next_event;
 
 use crate::cluster::{Cluster, NodeName};
 use crate::component::{pgbackrest, postgresql};
-use crate::health::{ClusterState, Finding};
+use crate::health::{ClusterState, Database, Finding};
 use crate::message::{Message, ToMessage, msg};
-use crate::plan::{Action, Plan, Switchover, Verb, pooler};
+use crate::plan::{Action, Origin, Plan, Switchover, Verb, pooler};
 
 /// Returns the refusals for a plan.
 pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> Vec<Finding> {
@@ -54,7 +54,21 @@ fn of_leader(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> Vec<Findin
     });
     let from = plan.actions.iter().find_map(Action::switchover).map(|switchover| &switchover.from);
     let backup = from.and_then(|from| pgbackrest::long_backup(from, &leader.archive));
-    roles.into_iter().chain(extensions).chain(libraries).chain(backup).collect()
+    let slots = lost_slots(cluster, plan, state, leader);
+    roles.into_iter().chain(extensions).chain(libraries).chain(backup).chain(slots).collect()
+}
+
+/// Refuses a switchover of `apply` that would wait in vain for the copy of a slot. An operator's request has its own checks.
+fn lost_slots(cluster: &Cluster, plan: &Plan, state: &ClusterState, leader: &Database) -> Vec<Finding> {
+    let mut actions = plan.actions.iter().filter(|action| action.origin != Origin::Operator);
+    let Some(switchover) = actions.find_map(Action::switchover) else { return Vec::new() };
+    let nodes: Vec<&NodeName> = candidates(cluster, switchover).collect();
+    let mut slots = postgresql::undeclared_slots(cluster, leader);
+    slots.retain(|slot| {
+        !slot.will_be_copied()
+            && !nodes.iter().filter_map(|name| state.databases.get(*name)).any(|one| slot.is_copied_to(one))
+    });
+    slots.iter().map(|slot| slot.loss(&nodes, |text| Finding::down("change.slot_sync", "cluster", text))).collect()
 }
 
 /// Returns the nodes that a switchover may promote. If it names none, the choice is made when it starts.

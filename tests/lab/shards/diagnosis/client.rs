@@ -150,6 +150,7 @@ fn absent_standby(stage: &mut Stage) {
 }
 
 fn leader_cannot_reload(stage: &mut Stage) {
+    stage.apply_durability("sync-strict");
     let (leader, file) = (stage.leader(), "/var/lib/postgresql/17/lab/postgresql.base.conf");
     stage.root(leader, &format!("echo \"include 'postgresql.base.conf'\" >>{file}"));
     let run = status(stage, &["--json"]);

@@ -21,15 +21,6 @@ fn failures_carry_their_cause() {
     ]);
 }
 
-/// Returns the replica that commits do not wait for.
-fn spare_replica(stage: &Stage) -> &'static str {
-    let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'async'";
-    until("an asynchronous replica", || {
-        let name = stage.sql(stage.leader(), query)?;
-        NODES.into_iter().find(|node| name.starts_with(node))
-    })
-}
-
 /// Waits until a finding of `command` about a node has `text`, and checks that its hint has `hint`. Returns the finding.
 #[track_caller]
 fn reported(stage: &Stage, command: &str, node: &str, text: &str, hint: &str) -> Value {
@@ -66,7 +57,7 @@ fn application_errors(stage: &mut Stage) {
 }
 
 fn missing_tablespace_directory(stage: &mut Stage) {
-    let (leader, replica) = (stage.leader(), spare_replica(stage));
+    let (leader, replica) = (stage.leader(), stage.standbys()[1]);
     let create = "install -d -o postgres -g postgres -m 700 /srv/causes";
     for node in NODES.into_iter().filter(|node| *node != replica) {
         stage.root(node, create);
@@ -81,7 +72,7 @@ fn missing_tablespace_directory(stage: &mut Stage) {
 }
 
 fn broken_services(stage: &mut Stage) {
-    let node = spare_replica(stage);
+    let node = stage.standbys()[1];
     if stage.holder() == node {
         stage.move_vip_to(stage.leader());
     }
@@ -116,7 +107,7 @@ fn broken_services(stage: &mut Stage) {
 
 /// `apply` starts a service that cannot run, and gives up long before its time limit.
 fn hopeless_wait(stage: &mut Stage) {
-    let node = spare_replica(stage);
+    let node = stage.standbys()[1];
     for (unit, file) in [
         ("etcd", "/var/lib/etcd/data/member/snap/db"),
         ("patroni", &format!("{DATA}/pg_logical/replorigin_checkpoint")),
@@ -134,7 +125,7 @@ fn hopeless_wait(stage: &mut Stage) {
 }
 
 fn full_wal_disk(stage: &mut Stage) {
-    let node = spare_replica(stage);
+    let node = stage.standbys()[1];
     stage.root(
         node,
         &format!(
@@ -157,7 +148,7 @@ fn full_wal_disk(stage: &mut Stage) {
 }
 
 fn server_messages(stage: &mut Stage) {
-    let node = spare_replica(stage);
+    let node = stage.standbys()[1];
     let checkpointer = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'";
     let mut killed = String::new();
     for _ in 0..2 {

@@ -55,8 +55,7 @@ fn collation_versions(stage: &mut Stage) {
     let printed = stage.run(&["verify", "--json"]).exits(11).out;
     assert!(printed.contains("de-x-icu") && !printed.contains("fr-x-icu"), "only a collation in use counts: {printed}");
     // A standby that does not replay the repair stands in for one with another library. Patroni would resume a paused replay.
-    let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
-    let standby = &stage.sql(leader, query).expect("a synchronous standby");
+    let [standby, _] = stage.standbys();
     let _pause = stage.safety().pause();
     stage.wait_for_replay();
     let replay = stage.sql(standby, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'").expect("a PID");
@@ -76,8 +75,7 @@ fn collation_versions(stage: &mut Stage) {
 /// The WAL is moved without `wal_dir`. Its disk is reported while PostgreSQL is down.
 fn wal_disk(stage: &mut Stage) {
     const ID: &str = "postgresql.wal_disk";
-    let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'async'";
-    let node = &until("an asynchronous standby", || stage.sql(stage.leader(), query).filter(|name| name.len() == 4));
+    let [_, node] = stage.standbys();
     let root = |script: &str| stage.root(node, &format!("set -e; cd {DATA}; {script}"));
     root("systemctl stop patroni; mkdir /srv/wal; mount -t tmpfs -o size=500M,nr_inodes=200 wal /srv/wal");
     root("mv -T pg_wal /srv/wal/pg_wal; ln -s /srv/wal/pg_wal pg_wal");

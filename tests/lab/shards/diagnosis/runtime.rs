@@ -31,8 +31,7 @@ fn haproxy(stage: &Stage, node: &str, commands: &str) {
 }
 
 fn standby(stage: &Stage) -> String {
-    let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
-    until("a synchronous standby", || stage.sql(stage.leader(), query).filter(|name| !name.is_empty()))
+    stage.standbys()[0].to_owned()
 }
 
 /// Returns the two nodes other than `node`.

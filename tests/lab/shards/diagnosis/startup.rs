@@ -56,13 +56,8 @@ fn refused(stage: &Stage, command: &[&str], cause: &str) {
 
 /// Returns the leader, the synchronous standby and the other replica.
 fn roles(stage: &Stage) -> [&'static str; 3] {
-    let leader = stage.leader();
-    let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
-    let standby = until("a synchronous standby", || {
-        let name = stage.sql(leader, query)?;
-        NODES.into_iter().find(|node| *node == name)
-    });
-    [leader, standby, NODES.into_iter().find(|node| ![leader, standby].contains(node)).expect("a third node")]
+    let [standby, other] = stage.standbys();
+    [stage.leader(), standby, other]
 }
 
 /// The leader's file includes itself, and a replica's file is missing.

@@ -23,12 +23,7 @@ fn assert_says(run: &Run, expected: &[&str]) {
 
 /// Returns the synchronous standby and the other replica.
 fn replicas(stage: &Stage) -> [String; 2] {
-    let query = "SELECT application_name FROM pg_stat_replication WHERE sync_state =";
-    ["sync", "async"].map(|state| {
-        until(state, || {
-            stage.sql(stage.leader(), &format!("{query} '{state}'")).filter(|name| NODES.contains(&&**name))
-        })
-    })
+    stage.standbys().map(str::to_owned)
 }
 
 fn synchronous_count(stage: &Stage) -> Option<u64> {
@@ -54,6 +49,7 @@ fn any_replica(stage: &mut Stage) {
 
 /// A run that is killed while the count is raised leaves a difference that `verify` reports and `apply` repairs.
 fn killed_switchover(stage: &mut Stage) {
+    stage.apply_durability("sync-strict");
     let [_, replica] = replicas(stage);
     let mut run = stage.command(&["switchover", "--to", &replica, "--yes"]).spawn().expect("a process");
     until("a raised count", || (synchronous_count(stage) == Some(2)).then_some(()));

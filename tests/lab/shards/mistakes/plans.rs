@@ -80,7 +80,7 @@ fn ordinary_changes(stage: &mut Stage) {
         stage.set("monitoring.allow_from", json!(["10.40.0.9"]));
     });
     says(stage, "async", &[WARNING, "disables synchronous replication", "commits no longer wait"], |stage| {
-        stage.set("durability", json!("async"));
+        stage.set_durability("async");
     });
     says(stage, "TLS off", &[WARNING, "disables TLS", "clients that require TLS"], |stage| {
         stage.set("tls", json!("off"));

@@ -20,7 +20,7 @@ pub(super) fn run_test(mut stage: Stage) {
     let index = file_of(&stage, "words_lower");
 
     // A restricted node is synchronous if no safe standby is left, so no row is lost.
-    let synchronous = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'";
+    let synchronous = "SELECT application_name FROM pg_stat_replication WHERE sync_state <> 'async' LIMIT 1";
     let standby = until("a synchronous standby", || stage.sql(lost, synchronous).filter(|name| !name.is_empty()));
     stage.switch_off(lost);
     until("the leader key to expire", || {

@@ -16,7 +16,7 @@ const IS_STANDBY: &str = "SELECT pg_is_in_recovery()";
 #[test]
 fn two_leaders_fail_in_turn() {
     let mut stage = Stage::copy("twoleaders");
-    stage.set("durability", json!("async"));
+    stage.set_durability("async");
     // Later releases promote the right replica automatically.
     stage.set("patroni.version", json!("4.1.5"));
     stage.run(APPLY).exits(0);
@@ -49,7 +49,10 @@ fn two_leaders_fail_in_turn() {
 
 #[test]
 fn timeline_numbers() {
-    Stage::copy("timelines").play(parts![without_backups, with_an_archive, after_a_promotion_by_hand]);
+    let mut stage = Stage::copy("timelines");
+    // The replica that has missed a timeline leads alone.
+    stage.apply_durability("sync");
+    stage.play(parts![without_backups, with_an_archive, after_a_promotion_by_hand]);
 }
 
 fn without_backups(stage: &mut Stage) {

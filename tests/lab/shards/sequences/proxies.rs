@@ -35,7 +35,7 @@ fn reloads_then_a_hung_patroni() {
 }
 
 pub(crate) fn hung_patroni_after_reloads(mut stage: Stage) {
-    stage.set("durability", json!("async"));
+    stage.set_durability("async");
     stage.run(APPLY).exits(0);
     let (former, holder) = (stage.leader(), stage.holder());
     // This proxy stands for one in a cluster without a VIP.

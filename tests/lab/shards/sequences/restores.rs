@@ -39,8 +39,7 @@ fn a_standby_was_promoted_by_hand() {
     sql(&stage, &format!("SET ROLE lab; {CREATE_ORDERS}; INSERT INTO orders VALUES (1)"));
     let leader = stage.leader();
     let own = timeline(&stage, leader);
-    let asynchronous = sql(&stage, "SELECT application_name FROM pg_stat_replication WHERE sync_state <> 'sync'");
-    let standby = NODES.into_iter().find(|node| *node == asynchronous).expect("an asynchronous replica");
+    let [_, standby] = stage.standbys();
 
     stage.wait_for_replay();
     stage.run(&["pause"]).exits(0);

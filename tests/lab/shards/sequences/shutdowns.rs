@@ -165,8 +165,7 @@ fn stalled_standby_with_the_safe_preset(stage: &mut Stage) {
     stage.set("timings.preset", json!("safe"));
     stage.run(APPLY).exits(0);
     let leader = stage.leader();
-    let standby = stage.sql(leader, "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'async'");
-    let standby = standby.expect("an asynchronous replica");
+    let standby = stage.standbys()[1].to_owned();
     let receiver = stage.sql(&standby, "SELECT pid FROM pg_stat_wal_receiver").expect("a WAL receiver");
     let sender = format!("SELECT pid FROM pg_stat_replication WHERE application_name = '{standby}'");
     let before = stage.sql(leader, &sender);

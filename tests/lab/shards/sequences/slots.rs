@@ -105,12 +105,12 @@ fn switchover_with_patroni_3_0() {
 fn logical_clients() {
     let mut stage = Stage::copy("logical");
     stage.set("postgresql.parameters.wal_level", json!("logical"));
-    stage.set("durability", json!("sync-strict"));
+    stage.set("patroni.version", json!("4.1.6"));
     stage.run(APPLY).exits(0);
     stage.play(parts![client_confirms_commits, lagging_slot_becomes_permanent]);
 }
 
-/// Without a replica, `sync-strict` accepts a logical client as its standby. `status` and `verify` name that client.
+/// Without a replica, the strict mode of Patroni 4 accepts a logical client as its standby. `status` and `verify` name that client.
 fn client_confirms_commits(stage: &mut Stage) {
     let leader = stage.leader();
     stage.sql(leader, "SELECT pg_create_logical_replication_slot('manual', 'test_decoding')").expect("a slot");

@@ -1,4 +1,4 @@
-//! The backup repository in a promotion: the command does not wait for WAL that cannot be had, and the old site finds the mark.
+//! The backup repository in a promotion: only `--no-wait` gives up WAL that cannot be had, and the old site finds the mark.
 
 use super::{BETWEEN_SITES, OSAKA, Site, TOKYO, assert_roles, await_archive, drop_packets, text};
 use crate::change::stage::Stage;
@@ -35,7 +35,9 @@ pub(super) fn gap(stage: &mut Stage) {
 
     // Without `--yes`, the command only shows its effects.
     assert!(text(&OSAKA.run(stage, &["site", "promote", "--no-wait"])).contains("are not replayed"));
-    assert!(OSAKA.result(stage, PROMOTE)["unreplayed_bytes"].as_u64() > Some(0));
+    assert!(text(&OSAKA.run(stage, PROMOTE).exits(5)).contains("add `--no-wait`"));
+    assert!(!OSAKA.has_primary(stage));
+    assert!(OSAKA.result(stage, &[PROMOTE, &["--no-wait"]].concat())["unreplayed_bytes"].as_u64() > Some(0));
     assert_eq!(OSAKA.sql(stage, "TABLE numbers"), "1");
     on_site(stage, TOKYO, "systemctl start quorate-backup.timer");
     rejoin(stage, TOKYO);
@@ -44,7 +46,10 @@ pub(super) fn gap(stage: &mut Stage) {
 pub(super) fn unreachable(stage: &mut Stage) {
     let new = if TOKYO.has_primary(stage) { OSAKA } else { TOKYO };
     on_site(stage, new, HIDE);
-    assert!(text(&new.run(stage, PROMOTE).exits_with_any(&[0, 11])).contains("could not read the backup repository"));
+    assert!(text(&new.run(stage, PROMOTE).exits(5)).contains("could not search the backup repository"));
+    assert!(!new.has_primary(stage));
+    let promoted = new.run(stage, &[PROMOTE, &["--no-wait"]].concat()).exits_with_any(&[0, 11]);
+    assert!(text(&promoted).contains("could not read the backup repository"));
     assert!(new.has_primary(stage));
     on_site(stage, new, SHOW);
     new.run(stage, &["backup", "now"]).exits(0);

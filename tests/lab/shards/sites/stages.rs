@@ -43,7 +43,7 @@ fn promotion(stage: &Stage) -> Option<String> {
     let archived = stage.writer().since(Mark::default()).figures().acked;
     await_archive(stage, leader);
 
-    let stray = TOKYO.sql(stage, "SELECT min(application_name) FROM pg_stat_replication WHERE sync_state = 'async' AND application_name < 'db04'");
+    let stray = TOKYO.sql(stage, "SELECT min(application_name) FROM pg_stat_replication WHERE sync_state <> 'sync' AND application_name < 'db04'");
     stage.root(&stray, "systemctl kill --kill-who=main -s STOP patroni");
     stage.lab().psql(&stray, "lab", "SELECT pg_promote(); SET synchronous_commit = local; DELETE FROM late").exits(0);
     await_archive(stage, &stray);

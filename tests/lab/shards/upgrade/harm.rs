@@ -12,7 +12,7 @@ const ROWS_BY_INDEX: &str = "SET enable_seqscan = off; SELECT count(id) FROM pas
 pub(super) fn none(stage: &mut Stage) {
     let (leader, mut faults) = (stage.leader(), Vec::new());
     let _pause = stage.safety().pause();
-    let synchronous = sql(stage, "SELECT application_name FROM pg_stat_replication WHERE sync_state <> 'async'");
+    let synchronous = stage.standbys()[1].to_owned();
     let upgrade = [UPGRADE, &["--json", "--ignore", "upgrade.backup", "--ignore", "upgrade.slots"]].concat();
 
     stage.root(&synchronous, HOLD_REPLAY);

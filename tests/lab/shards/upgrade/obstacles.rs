@@ -21,8 +21,9 @@ pub(super) const HOLD_REPLAY: &str = r"systemd-run --unit=hold-replay --uid=post
 
 pub(super) fn all_in_one_run(stage: &mut Stage) {
     let leader = stage.leader();
-    let synchronous = sql(stage, "SELECT application_name FROM pg_stat_replication WHERE sync_state <> 'async'");
-    let other = NODES.into_iter().find(|node| *node != leader && *node != synchronous).expect("a third node");
+    // The first standby becomes the fallback.
+    let [other, synchronous] = stage.standbys();
+    let synchronous = synchronous.to_owned();
     let on = |stage: &Stage, node: &str, statement: &str| drop(stage.lab().psql(node, "lab", statement).exits(0));
     let install =
         "DEBIAN_FRONTEND=noninteractive apt-get install -qy --allow-downgrades -o Dpkg::Options::=--force-confold";

@@ -144,6 +144,7 @@ pub(super) fn power_cuts(stage: &mut Stage) {
     stage.cut_power_during(UNDO, &[STARTED, "starting PostgreSQL as the leader"]);
     stage.run(UNDO).exits(0);
     require_version(stage, 15);
-    past.compare(stage, &pause, 2, &[Part::UnloggedTable]);
+    Past::assert_detached(stage);
+    past.compare(stage, &pause, 2, &[Part::Subscription, Part::UnloggedTable]);
     past.drop_subscription(stage);
 }
