@@ -30,6 +30,7 @@ DAY = 86_400
 # Logs its arguments. The file `behavior` can make it fail or hang. Otherwise it archives into the flat directory `archive`.
 PGBACKREST = """#!/bin/sh
 root=${0%/*}
+case $* in *"repo-ls archive/lab") echo '{}' && exit ;; esac
 echo "$*" >>"$root/calls"
 [ ! -e "$root/behavior" ] || . "$root/behavior"
 for last; do :; done

@@ -71,6 +71,7 @@ class ScratchCluster(unittest.TestCase):
         self.execute("initdb", "--no-sync", "--wal-segsize=1", "--locale=C", self.site.data)
         with open(f"{self.site.data}/postgresql.conf", "a") as file:
             file.write(SETTINGS.format(root=self.root))
+        Path(self.site.data, "patroni.dynamic.json").write_text("{}")
         self.addCleanup(self.stop_servers)
         self.start()
         self.sql(BACKUP_TABLE)

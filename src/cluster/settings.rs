@@ -31,6 +31,8 @@ pub struct Cluster {
     pub protect: bool,
     /// What a commit waits for.
     pub durability: Durability,
+    /// Whether the inventory leaves that to [`Self::default_durability`].
+    pub has_default_durability: bool,
     /// What is encrypted, and who shows a certificate.
     pub tls: Tls,
     /// Where that value comes from.
@@ -100,7 +102,7 @@ impl Cluster {
     }
 
     /// Asks for a version of a program.
-    pub const fn ask_for(&mut self, daemon: Daemon, version: Version) {
+    pub fn ask_for(&mut self, daemon: Daemon, version: Version) {
         let asked = match daemon {
             Daemon::Etcd => &mut self.etcd.version,
             Daemon::Patroni => &mut self.patroni.version,
@@ -108,6 +110,9 @@ impl Cluster {
             Daemon::Keepalived => &mut self.keepalived.version,
         };
         *asked = Some(version);
+        if self.has_default_durability {
+            self.durability = self.default_durability();
+        }
     }
 
     /// How many voters of etcd must agree.

@@ -60,6 +60,7 @@ pub struct ReplayHold {
 
 /// A row of `pg_replication_slots`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent columns")]
 pub struct SlotState {
     /// The database of a logical slot.
     pub database: Option<String>,
@@ -71,6 +72,9 @@ pub struct SlotState {
     pub lost: bool,
     /// Whether it is a failover slot (PostgreSQL 17 and later).
     pub failover: bool,
+    /// Whether it decodes prepared transactions before their commit.
+    #[serde(default)]
+    pub two_phase: bool,
     /// `confirmed_flush_lsn`. `None` for a physical slot, and while a logical slot is being created.
     pub confirmed: Option<u64>,
     /// `restart_lsn`: the oldest WAL that the client can need. `None` if the slot reserves no WAL.

@@ -56,6 +56,7 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         migrate: migration(root),
         protect: field(root, INVENTORY, "protect")?,
         durability: Durability::Sync,
+        has_default_durability: durability.is_none(),
         tls: field(root, INVENTORY, "tls")?,
         tls_origin: if get(root, "tls").is_some() { TlsOrigin::Inventory } else { TlsOrigin::Default },
         server_certificate: None,

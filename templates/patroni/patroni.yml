@@ -129,13 +129,14 @@ postgresql:
   callbacks: {}
   recovery_conf: {}
   bin_name: {}
-  # Skips the timeline numbers that are in use. A failure of this command would cancel the promotion.
+  # A failure of this command cancels the promotion. That is intended if a quorum standby has more WAL.
+  # The command also skips the timeline numbers that are in use.
   # A planned switchover checks the numbers while clients can still write, and leaves a marker if none must be skipped.
 {%- if has_other_site %}
   # The guard cancels the promotion, with exit code 3, while the other site is active.
-  pre_promote: '/bin/sh -c "find /run/quorate-timelines-checked -mmin -1 2>/dev/null | grep -q . && exit 0; timeout 30 /etc/patroni/site-guard.py promote; test $? != 3 || exit 1; timeout 30 /etc/patroni/reserve-timelines.py; exit 0"'
+  pre_promote: '/bin/sh -c "timeout 10 /etc/patroni/check-position.py; test $? != 3 || exit 1; find /run/quorate-timelines-checked -mmin -1 2>/dev/null | grep -q . && exit 0; timeout 30 /etc/patroni/site-guard.py promote; test $? != 3 || exit 1; timeout 30 /etc/patroni/reserve-timelines.py; exit 0"'
 {%- else %}
-  pre_promote: '/bin/sh -c "find /run/quorate-timelines-checked -mmin -1 2>/dev/null | grep -q . || timeout 30 /etc/patroni/reserve-timelines.py; exit 0"'
+  pre_promote: '/bin/sh -c "timeout 10 /etc/patroni/check-position.py; test $? != 3 || exit 1; find /run/quorate-timelines-checked -mmin -1 2>/dev/null | grep -q . || timeout 30 /etc/patroni/reserve-timelines.py; exit 0"'
 {%- endif %}
   # Escalates a shutdown that makes no progress, and shortens a planned switchover.
   before_stop: {{ handover }}

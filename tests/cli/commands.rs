@@ -587,6 +587,20 @@ fn init_writes_how_to_log_in_and_the_schema_that_it_names() {
 }
 
 #[test]
+fn init_writes_the_choice_about_backups() {
+    for (option, is_open, has_secret) in
+        [(&[][..], true, false), (&["--backup", "none"], false, false), (&["--backup", "/mnt/backup"], false, true)]
+    {
+        let folder = tempfile::tempdir().unwrap();
+        let (_, err) = exits(&run(folder.path(), &[INIT, option].concat()), 0);
+        assert_eq!(err.contains("no backups yet"), is_open, "{err}");
+        let secrets = std::fs::read_to_string(folder.path().join("quorate.secrets.yml")).unwrap();
+        assert_eq!(secrets.contains("backup_passphrase:"), has_secret);
+        exits(&run(folder.path(), &["render", "-o", "a"]), 0);
+    }
+}
+
+#[test]
 fn ctrl_c_at_a_question_ends_the_program() {
     let folder = tempfile::tempdir().unwrap();
     // The shell gets the signal too, and says how the program ended. Whether `script` ends then is no matter of ours.

@@ -2,6 +2,7 @@
 
 mod backup_settings;
 mod certificates;
+mod durability;
 mod hba_rules;
 mod host_files;
 mod ipv6;

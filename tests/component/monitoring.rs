@@ -145,8 +145,9 @@ fn the_rules_follow_the_inventory_and_are_documented() {
         rules.map(|rule| (rule["alert"].as_str().unwrap().to_owned(), rule.clone())).collect::<BTreeMap<_, _>>()
     };
     let standby = |mode: &str| rules(&format!("durability: {mode}")).remove("QuorateNoSynchronousStandby");
-    assert_eq!(standby("async"), None);
+    assert_eq!(standby("async\npatroni: {watchdog: off}"), None);
     assert_eq!(standby("sync-strict").unwrap()["labels"]["severity"], "critical");
+    assert_eq!(standby("quorum-strict").unwrap()["labels"]["severity"], "critical");
     assert_contains(standby("quorum").unwrap()["expr"].as_str().unwrap(), "patroni_quorum_standby");
     assert!(!rules("").contains_key("QuorateBackupFailing"));
     for (alert, rule) in rules("backup: {repository: /mnt/backup}") {

@@ -222,6 +222,7 @@ fn script(id: &str) -> Option<(Look, Promise)> {
         "haproxy.release" => ("/usr/libexec/keepalived/quorate-release", "haproxy"),
         "patroni.handover" => ("/etc/patroni/handover", "patroni"),
         "patroni.prepare_stop" => ("/etc/patroni/prepare-stop", "patroni"),
+        "patroni.check_position" => ("/etc/patroni/check-position.py", "patroni"),
         "patroni.reserve_timelines" => ("/etc/patroni/reserve-timelines.py", "patroni"),
         "patroni.release_timelines" => ("/etc/patroni/release-timelines", "patroni"),
         "patroni.copy" => ("/etc/patroni/copy", "patroni"),
@@ -237,6 +238,7 @@ fn script(id: &str) -> Option<(Look, Promise)> {
 fn backup(id: &str) -> Option<(Look, Promise)> {
     let (path, line) = match id {
         "backup.settings" => ("/etc/pgbackrest/pgbackrest.conf", "[global]\n"),
+        "backup.read_only" => ("/etc/pgbackrest/read-only", "# Managed"),
         "backup.key" => ("/etc/pgbackrest/sftp.key", "-----END"),
         "backup.ca" => ("/etc/pgbackrest/s3-ca.crt", "-----END"),
         "patroni.fetch_wal" => ("/etc/patroni/fetch-wal", "set -u\n"),
@@ -255,6 +257,9 @@ fn backup(id: &str) -> Option<(Look, Promise)> {
     let (repository, host_key) = (Repository::Server(server), Some("ssh-ed25519 AAAA".to_owned()));
     cluster.backup = Some(Backup { host_key, rehearse_every: Some(86_400), ..common::backup(repository) });
     cluster.postgresql.wal_dir = matches!(id, "patroni.storage" | "patroni.mounts").then(|| "/srv/wal".into());
+    if id == "backup.read_only" {
+        cluster = common::with_backup("repository: /mnt/backup, read_only: yes");
+    }
     if id == "backup.ca" {
         cluster = common::with_backup("repository: 's3://s3.example/pg', s3: {ca_file: ca.crt, credentials: instance}");
         let file = cluster.backup.as_mut()?.s3.ca_file.as_mut()?;
@@ -827,7 +832,7 @@ proptest! {
 fn only_a_patroni_without_a_stop_hook_gets_a_fixed_stop_timeout() {
     for (patch, has_timeout) in [(2, true), (3, false)] {
         let mut cluster = common::cluster(3);
-        cluster.patroni.version = Some(Version::new(3, 0, patch));
+        cluster.ask_for(quorate::cluster::Daemon::Patroni, Version::new(3, 0, patch));
         assert_eq!(Look::of(cluster).desired.dcs.get("primary_stop_timeout").is_some(), has_timeout, "3.0.{patch}");
     }
 }

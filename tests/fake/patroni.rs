@@ -217,8 +217,17 @@ impl World {
             self.sync = standbys.min_by_key(|name| (is_restricted(*name), self.sync.as_ref() != Some(*name))).cloned();
         }
         let count = usize::try_from(self.dcs["synchronous_node_count"].as_u64().unwrap_or(1)).unwrap();
+        let count = if self.is_quorum() { usize::MAX } else { count };
         let others = self.members.keys().filter(|name| self.sync.as_ref().is_some_and(|sync| sync != *name));
-        self.more_sync = others.filter(|name| self.streams(name)).take(count - 1).cloned().collect();
+        self.more_sync = others
+            .filter(|name| self.streams(name) && !(self.is_quorum() && self.has_tag(name, "nofailover")))
+            .take(count - 1)
+            .cloned()
+            .collect();
+    }
+
+    pub(super) fn is_quorum(&self) -> bool {
+        self.dcs["synchronous_mode"] == "quorum"
     }
 
     pub(super) fn is_synchronous(&self, name: &NodeName) -> bool {

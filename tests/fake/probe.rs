@@ -192,6 +192,7 @@ impl World {
                 let state = self.state(node);
                 let role = match (leads, self.is_synchronous(node)) {
                     (true, _) => "leader",
+                    (_, true) if self.is_quorum() => "quorum_standby",
                     (_, true) => "sync_standby",
                     _ => "replica",
                 };

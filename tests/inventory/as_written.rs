@@ -358,7 +358,7 @@ fn unsupported_features_and_other_causes_are_named() {
         ("postgresql: {recovery_conf: {}}", "write `delay: 4h`"),
         ("haproxy: false", "does not support a cluster without HAProxy"),
         ("haproxy: {enabled: false}", "does not support a cluster without HAProxy"),
-        ("backup: off", "delete the whole `backup` section"),
+        ("backup: {enabled: false}", "`backup: none`"),
         ("vip: ''", "`vip: none`"),
         ("postgresql: {databases: [{name: a, extensions: auto_explain}]}", "`library: auto_explain`"),
         ("postgresql: {databases: [{name: a, connect: [report]}]}", "`report` in `connect` is not listed"),

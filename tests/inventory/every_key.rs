@@ -239,8 +239,8 @@ fn a_key_that_another_one_makes_ineffective_gets_a_warning() {
     const EXPORTERS: &str = "monitoring: {allow_from: [192.168.13.10], postgres_exporter: on}";
     // In each pair, a key may have an effect with the first setting and none with the second.
     let switches = [
-        ("durability: sync", "durability: async"),
-        ("durability: async", "durability: quorum"),
+        ("durability: sync", "durability: async\npatroni: {watchdog: off}"),
+        ("durability: async\npatroni: {watchdog: off}", "durability: quorum"),
         ("{}", "vip: none"),
         ("{}", "tls: 'off'"),
         ("pgbouncer: {enabled: on}", "pgbouncer: {enabled: off}"),

@@ -29,7 +29,10 @@ fn other_notations_give_the_same_cluster() {
             "postgresql: {version: 17, port: 6432, parameters: {max_connections: '300'}}",
         ),
         ("patroni: {failsafe_mode: \"False\"}", "patroni: {failsafe_mode: off}"),
-        ("durability: Async\ntls: false", "durability: async\ntls: off"),
+        (
+            "durability: Async\ntls: false\npatroni: {watchdog: off}",
+            "durability: async\ntls: off\npatroni: {watchdog: off}",
+        ),
         (
             "postgresql: {parameters: {TimeZone: Asia/Tokyo, DateStyle: 'iso, ymd', Auto_Explain.Log_Analyze: on}}",
             "postgresql: {parameters: {timezone: Asia/Tokyo, datestyle: 'iso, ymd', auto_explain.log_analyze: on}}",

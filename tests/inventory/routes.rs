@@ -17,7 +17,7 @@ fn errors(db03: &str, lines: &str, routes: &str) -> String {
 fn a_route_that_can_never_have_a_server_is_refused_with_the_reason() {
     let two = "patroni: {synchronous_node_count: 2}";
     for (db03, lines, keys, expected) in [
-        ("", "durability: async", "to: sync", "no standby is synchronous"),
+        ("", "durability: async\npatroni: {watchdog: off}", "to: sync", "no standby is synchronous"),
         ("tags: {nosync: yes}", "", "to: sync, nodes: [db03], fallback: yes", "is never synchronous"),
         ("", "durability: quorum", "to: async", "All of its replicas are synchronous"),
         ("", two, "to: async", "All of its replicas are synchronous"),
@@ -28,7 +28,7 @@ fn a_route_that_can_never_have_a_server_is_refused_with_the_reason() {
         ("", "", "to: replicas, exclusive: yes", "requires `nodes`"),
         ("", "", "to: any, nodes: [db01, db02, db03], exclusive: yes", "leaves no replica"),
         ("", "postgresql: {parameters: {max_connections: 15}}", "to: any", "too few connections"),
-        ("", "durability: async", "to: async", ""),
+        ("", "durability: async\npatroni: {watchdog: off}", "to: async", ""),
         ("tags: {nosync: yes}", "durability: quorum", "to: async", ""),
         ("tags: {nofailover: yes}", "durability: quorum", "to: async", ""),
         ("", "", "to: async", ""),

@@ -95,7 +95,7 @@ fn the_usual_changes_have_the_same_plan_without_hosts() {
         &["postgresql: {parameters: {shared_buffers: 512MB}}"],
         &["postgresql: {version: 18, packages: pgdg}"],
         &["haproxy: {primary_port: 15000}"],
-        &["durability: async"],
+        &["durability: async\npatroni: {watchdog: off}"],
     ];
     assert!(compare(&[], changes).contains("settings.restart"));
 }

@@ -24,7 +24,7 @@ fn the_priority_replaces_nofailover_and_requires_patroni_3_2() {
     cluster.nodes[0].tags.failover_priority = Some(5);
     let rendered = tags(&cluster).unwrap();
     assert!(rendered["failover_priority"] == 5 && rendered.get("nofailover").is_none(), "{rendered}");
-    cluster.patroni.version = Some(Version::new(3, 1, 2));
+    cluster.ask_for(quorate::cluster::Daemon::Patroni, Version::new(3, 1, 2));
     assert!(tags(&cluster).unwrap_err().to_string().contains("requires Patroni 3.2"));
 }
 

@@ -112,23 +112,29 @@ fn a_password_in_a_rule_is_masked() {
 #[test]
 fn each_way_to_remove_protection_is_reported() {
     use ProtectionKind::{Backups, Durability, Firewall, Protect, Tls};
-    let parameters = |keys: &str| format!("durability: async\npostgresql: {{parameters: {{{keys}}}}}");
-    let role = |keys: &str| format!("durability: async\npostgresql: {{roles: [{{name: a, parameters: {{{keys}}}}}]}}");
+    let parameters =
+        |keys: &str| format!("durability: async\npatroni: {{watchdog: off}}\npostgresql: {{parameters: {{{keys}}}}}");
+    let role = |keys: &str| {
+        format!(
+            "durability: async\npatroni: {{watchdog: off}}\npostgresql: {{roles: [{{name: a, parameters: {{{keys}}}}}]}}"
+        )
+    };
     let archive = parameters("archive_mode: on, archive_command: 'wal-g wal-push %p'");
     for (from, to, kind) in [
         (BACKUP, "", Backups),
         (BACKUP, "backup: {repository: /mnt/backup, keep: 2d}", Backups),
         (BACKUP, "backup: {repository: /mnt/backup, archive_queue_max: 1GB}", Backups),
-        (&archive, "durability: async", Backups),
+        (&archive, "durability: async\npatroni: {watchdog: off}", Backups),
         ("", "tls: off", Tls),
         ("tls: require", "", Tls),
         ("firewall: close", "", Firewall),
         ("firewall: close", "firewall: {mode: close, allow_from: 0.0.0.0/0}", Firewall),
         ("haproxy: {allow_from: 10.0.0.0/8}", "", Firewall),
-        ("", "durability: async", Durability),
+        ("", "durability: async\npatroni: {watchdog: off}", Durability),
+        ("", "durability: sync", Durability),
         ("durability: sync-strict", "durability: quorum", Durability),
         ("patroni: {synchronous_node_count: 2}", "", Durability),
-        ("durability: async", &parameters("synchronous_commit: off"), Durability),
+        ("durability: async\npatroni: {watchdog: off}", &parameters("synchronous_commit: off"), Durability),
         (&role(""), &role("synchronous_commit: off"), Durability),
         ("protect: true", "", Protect),
     ] {
@@ -137,7 +143,7 @@ fn each_way_to_remove_protection_is_reported() {
         assert_eq!(explanation.needs_option(), kind == Protect, "{from} → {to}");
         assert_eq!(between(to, from).losses, [], "{to} → {from}");
     }
-    for harmless in ["durability: quorum", "firewall: leave", "postgresql: {parameters: {archive_mode: off}}"] {
+    for harmless in ["durability: sync-strict", "firewall: leave", "postgresql: {parameters: {archive_mode: off}}"] {
         assert_eq!(between("", harmless).losses, [], "{harmless}");
     }
 }
@@ -151,7 +157,7 @@ fn the_key_counts_in_the_inventory_and_in_the_cluster() {
 
 #[test]
 fn an_unreadable_former_inventory_hides_no_loss() {
-    let to = "tls: off\ndurability: async";
+    let to = "tls: off\ndurability: async\npatroni: {watchdog: off}";
     let mut look = changing(&format!("protect: true\nfirewall: close\n{BACKUP}"), to);
     look.nodes.values_mut().filter_map(|node| node.applied.as_mut()).for_each(|applied| applied.inventory.clear());
     let kinds: Vec<_> = explain(&look, to).losses.iter().map(|loss| loss.kind.as_str()).collect();
@@ -238,4 +244,12 @@ fn the_lines_of_files_are_left_to_diff() {
     let look = changing("", monitoring);
     let diff = report::diff(&Difference::of(&look.plan(), &look.hosts(), &look.secrets), Style::default());
     assert!(diff.contains("servers that pass their health check") && diff.contains("srv_conn"), "{diff}");
+}
+
+#[test]
+fn a_new_default_of_durability_is_named() {
+    let mut look = changing("durability: sync", "");
+    look.nodes.values_mut().filter_map(|node| node.applied.as_mut()).for_each(|applied| applied.inventory = text(""));
+    let explained = format!("{:?}", explain(&look, ""));
+    assert!(explained.contains("makes commits wait") && explained.contains("quorum-strict"), "{explained}");
 }

@@ -49,7 +49,9 @@ impl Lab {
         ];
         let raw = ALL.into_iter().zip(raw.map(|text| serde_json::from_str(text).unwrap())).collect();
         let dcs = serde_json::from_str(include_str!("../fixtures/probe/dcs.json")).unwrap();
-        let cluster = common::cluster(3);
+        let mut cluster = common::cluster(3);
+        // The mode in which the answers were recorded.
+        cluster.durability = quorate::cluster::Durability::Sync;
         Self { hba: quorate::component::postgresql::hba(&cluster), cluster, dcs, raw }
     }
 

@@ -60,6 +60,26 @@ fn a_permanent_slot_must_be_on_every_candidate() {
 }
 
 #[test]
+fn a_slot_that_was_created_with_sql_needs_a_copy() {
+    let on = |nodes: &[&str], key: &str| {
+        let mut slot = logical(100);
+        slot[key] = json!(true);
+        let version = json!(["parameter", "server_version_num", "170012", "", "integer", "internal", "default"]);
+        let lab = with_row(Lab::healthy(), LEADER, &version);
+        nodes.iter().fold(lab, |lab, node| with_slots(lab, node, &json!({"debezium": slot})))
+    };
+    let copied = on(&[LEADER, SYNC, ASYNC], "active");
+    copied.finds(&[]);
+    assert_eq!(switchover_refusals(&copied), [""; 0]);
+    on(&[LEADER, SYNC], "active").finds(&[("postgresql.slot_copy", Degraded, "debezium has no copy on db03")]);
+    for key in ["failover", "two_phase"] {
+        let lab = on(&[LEADER], key);
+        lab.finds(&[("postgresql.slot_loss", Degraded, "debezium has no copy on db02")]);
+        assert_eq!(switchover_refusals(&lab), ["change.slot_sync"]);
+    }
+}
+
+#[test]
 fn a_slot_that_is_behind_its_mirror_is_not_protected() {
     let lab = with_permanent_slot(&[LEADER, SYNC, ASYNC], 110);
     assert_eq!(switchover_refusals(&lab), ["change.slot_sync"]);

@@ -30,7 +30,7 @@ def unusable(seconds: int) -> dict[str, str]:
     # setpriv itself would execute a file with root's capabilities.
     as_postgres = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "env"]
     errors = {}
-    for script in re.findall(r"/etc/patroni/(?:site-guard|reserve-timelines)\.py", commands):
+    for script in re.findall(r"/etc/patroni/(?:site-guard|reserve-timelines|check-position)\.py", commands):
         # Mount options and fapolicyd's decisions depend on the mount namespace. A restricted container forbids entering it.
         error = error_of(["nsenter", "--mount", f"--target={pid}", *as_postgres, script], seconds)
         if error and error.startswith("nsenter:"):

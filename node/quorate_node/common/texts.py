@@ -145,7 +145,8 @@ TEXTS = {
     ),
     "repository_taken": Text(
         "another cluster was restored from the backup repository and has taken it over, so this cluster archives no WAL",
-        "Stop this cluster if that one has replaced it. Otherwise, set another `backup.repository` and run `quorate apply`.",
+        "Stop this cluster if that one has replaced it. If that one is gone, run `patronictl edit-config -s "
+        "quorate_repository_claimed_at=$(date +%s)` on a database node. Otherwise, set another `backup.repository`.",
     ),
     "repository_of_original": Text(
         "this cluster is a copy, and the backup repository belongs to the original",

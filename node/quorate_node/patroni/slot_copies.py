@@ -25,15 +25,17 @@ if TYPE_CHECKING:
 
 # quorate's own slots, and those with which a subscription copies one table. `slots/undeclared.rs` has the same rule.
 NOT_COPIED = re.compile(r"quorate_.*|pg_\d+_sync_\d+_\d+")
+POLL = "the leader's slots"
 POLL_SECONDS = 5
 # A replica's new slot waits for the leader's next record of the running transactions, which an idle leader does not write.
 SNAPSHOT_SECONDS = 60
 # It also waits for the end of those transactions.
 CREATION_SECONDS = 86_400
 
+# PostgreSQL cannot copy the option `two_phase`, without which a subscriber would wait for its own prepared transaction.
 LISTING = """
 SELECT coalesce(json_object_agg(slot_name, json_build_array(database, plugin, restart_lsn - '0/0', confirmed_flush_lsn - '0/0')), '{}')
-FROM pg_catalog.pg_replication_slots WHERE NOT temporary AND confirmed_flush_lsn IS NOT NULL AND wal_status IS DISTINCT FROM 'lost'
+FROM pg_catalog.pg_replication_slots WHERE NOT (temporary OR two_phase) AND confirmed_flush_lsn IS NOT NULL AND wal_status IS DISTINCT FROM 'lost'
 """
 
 
@@ -113,9 +115,9 @@ class SlotCopies:
         tasks: Tasks = {}
         if configuration.nofailover or configuration.is_standby_cluster or not server.can_decode:
             self.listing = (server.sender, {})
-        elif time.monotonic() >= self.next_poll:
+        elif time.monotonic() >= self.next_poll or POLL in self.maintainer.errors:
             self.next_poll = time.monotonic() + POLL_SECONDS / (2 if self.listing[1] else 1)
-            tasks["the leader's slots"] = partial(self.list_originals, server.sender or [])
+            tasks[POLL] = partial(self.list_originals, server.sender or [])
         sender, originals = self.listing
         if sender != server.sender:
             return tasks

@@ -92,7 +92,8 @@ class Info(NamedTuple):
 
 
 def command(site: Site, *arguments: str, log_level: str = "error") -> list[str]:
-    if WRITING.intersection(arguments) and (site.is_read_only or os.path.exists(f"{site.state}/{spool.NOT_OWNER}")):
+    refused = spool.read_text(f"{site.state}/{spool.NOT_OWNER}") if WRITING.intersection(arguments) else None
+    if refused is not None and (site.is_read_only or refused.startswith(str(site.location))):
         raise Refusal("repository_not_own")
     return ["pgbackrest", f"--config={site.configuration}", f"--stanza={site.stanza}", f"--log-level-console={log_level}", *arguments]
 

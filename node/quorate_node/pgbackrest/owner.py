@@ -38,6 +38,10 @@ HEARTBEAT_SECONDS = 120
 # An owner that has written nothing for this long is lost. Its `spool.OWNER_LEASE_SECONDS` have passed by then.
 QUIET_SECONDS = 180
 POLL_SECONDS = 5
+# The repository's clock can differ from this node's. Only a last write of this age needs no observation.
+OLD_SECONDS = 86_400
+# This file in the state directory has the last write after which this node has observed silence.
+SILENT_AFTER = "owner-silent-after"
 
 SEGMENT_DIRECTORY = re.compile(r"[0-9A-F]{16}")
 
@@ -98,10 +102,12 @@ def require(site: Site) -> None:
     if archive := newest_archive(site):
         settings, (claimed_system, stored) = dynamic_configuration(site), read_claim(site, archive)
         claimed_at = int(settings.get(CLAIMED_AT) or 0)
-        refused = json.dumps([site.location, claimed_at])
+        refused = f"{site.location} {claimed_at}"
         is_copy = COPY_OF in settings and settings[COPY_OF] == identity(site)
-        # The second site of the owner has no claim. It writes only after a promotion, which is later than the takeover.
-        is_outbid = stored > max(claimed_at, members.promoted_at(settings)) and not members.is_standby(settings)
+        # A second site has no claim of its own. Its promotion counts as one, so that only the latest leader writes.
+        if stored and not members.is_standby(settings):
+            claimed_at = max(claimed_at, members.promoted_at(settings))
+        is_outbid = stored > claimed_at and not members.is_standby(settings)
         # A major upgrade of either cluster hides the claim, but does not end it.
         is_replaced = is_outbid if claimed_system == system else spool.read_text(marker) == refused
         if is_copy or is_replaced:
@@ -152,12 +158,15 @@ def last_write(site: Site) -> int:
 
 def await_silence(site: Site) -> None:
     """Returns when the owner has written nothing for `QUIET_SECONDS`. Raises Refusal as soon as it writes again."""
-    last = last_write(site)
-    deadline = time.monotonic() + QUIET_SECONDS - max(0, time.time() - last)
+    last, record = last_write(site), f"{site.state}/{SILENT_AFTER}"
+    if time.time() - last > OLD_SECONDS or spool.read_text(record) == str(last):
+        return
+    deadline = time.monotonic() + QUIET_SECONDS
     while (remaining := deadline - time.monotonic()) > 0:
         time.sleep(min(remaining, POLL_SECONDS))
-        if last_write(site) > last:
+        if last_write(site) != last:
             raise Refusal("owner_is_running", site.stanza)
+    spool.write_text(record, str(last))
 
 
 def settings_after_restore(site: Site) -> dict[str, object]:

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 SITE_REPLACED = "site-replaced"
 # The file of this name has the timeline for which the site's mark and the skipped history files are in the repository.
 ANNOUNCED_TIMELINE = "announced-timeline"
-# While a file of this name is there, another cluster owns the repository. See `owner.py`.
+# While a file of this name is there, another cluster owns the repository that it names. See `owner.py`.
 NOT_OWNER = "not-owner"
 # The file of this name is rewritten whenever this node has found that its cluster owns the repository.
 OWNER_LEASE = "owner-lease"

@@ -11,8 +11,11 @@ const KEEPALIVED: [&str; 5] =
     ["2.2.2-34f819e1df98", "2.2.7-71d2a7e869bf", "2.2.8-80951d266990", "2.3.3-03340470ca70", "2.3.4-f29c15a7cd16"];
 
 /// The default versions of earlier releases whose recipes have not changed.
-const FORMER_DEFAULTS: [(Daemon, Version); 2] =
-    [(Daemon::Etcd, Version::new(3, 6, 16)), (Daemon::Patroni, Version::new(4, 1, 5))];
+const FORMER_DEFAULTS: [(Daemon, Version); 3] = [
+    (Daemon::Etcd, Version::new(3, 6, 16)),
+    (Daemon::Patroni, Version::new(4, 1, 6)),
+    (Daemon::Patroni, Version::new(4, 1, 5)),
+];
 
 impl Manifest {
     /// Selects the version of each earlier build or former default, unless the inventory sets a version. The bundle does not contain this release's

@@ -266,6 +266,9 @@ fn sync(cluster: &Cluster, members: &[Member]) -> Finding {
         members.iter().filter(|member| member.role == role).map(|member| member.name.as_str()).collect()
     };
     let wanted = usize::try_from(cluster.patroni.synchronous_node_count).unwrap_or(usize::MAX);
+    let too_few = msg!(
+        "Make sure that a replica is streaming; Patroni then makes it a synchronous standby. Without a synchronous standby, commits are stored only on the leader (`durability: sync`) or wait (the strict modes)."
+    );
     match cluster.durability {
         Durability::Async => {
             let synchronous = [names("sync_standby"), names("quorum_standby")].concat();
@@ -302,7 +305,7 @@ fn sync(cluster: &Cluster, members: &[Member]) -> Finding {
                 let remedy = msg!("Run `quorate apply` to reset synchronous_node_count to the inventory's value.");
                 return Finding::degraded(ID, "cluster", text).remedy(remedy);
             }
-            Finding::degraded(ID, "cluster", text).remedy(msg!("Make sure that a replica is streaming; Patroni then makes it a synchronous standby. Without a synchronous standby, commits are stored only on the leader (`durability: sync`) or wait (the strict modes)."))
+            Finding::degraded(ID, "cluster", text).remedy(too_few)
         }
         Durability::Quorum | Durability::QuorumStrict => {
             let found = count("quorum_standby");
@@ -322,6 +325,7 @@ fn sync(cluster: &Cluster, members: &[Member]) -> Finding {
                     "{count} quorum standbys are streaming (expected: at least {wanted})"
                 ),
             )
+            .remedy(too_few)
         }
     }
 }

@@ -96,6 +96,7 @@ pub(super) static COMPONENT: Component = Component {
         "patroni/quorate-site-guard.service",
         "patroni/quorate-slots.service",
         "patroni/release-timelines",
+        "patroni/check-position.py",
         "patroni/reserve-timelines.py",
         "patroni/rewind",
         "patroni/runtime.conf",

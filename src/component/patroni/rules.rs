@@ -2,8 +2,8 @@
 
 use super::CONFIGURATION;
 use super::scripts::{
-    API_GUARD, API_GUARD_UNIT, CLIENT_ENCODING, CONTROL, COPY, FETCH_WAL, HANDOVER, PREPARE_STOP, RELEASE_TIMELINES,
-    RESERVE_TIMELINES, RUNTIME, SLOTS, SLOTS_UNIT, SYSCTL,
+    API_GUARD, API_GUARD_UNIT, CHECK_POSITION, CLIENT_ENCODING, CONTROL, COPY, FETCH_WAL, HANDOVER, PREPARE_STOP,
+    RELEASE_TIMELINES, RESERVE_TIMELINES, RUNTIME, SLOTS, SLOTS_UNIT, SYSCTL,
 };
 use crate::cluster::SERVER_CERTIFICATE;
 use crate::component::rules::Cost::{Patch, Refused, Reload, RestartAlone, Write};
@@ -87,6 +87,7 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule("patroni.handover", File(HANDOVER), &[], Write, NOTHING),
     rule("patroni.prepare_stop", File(PREPARE_STOP), &[], Write, NOTHING),
+    rule("patroni.check_position", File(CHECK_POSITION), &[], Write, NOTHING),
     rule("patroni.reserve_timelines", File(RESERVE_TIMELINES), &[], Write, NOTHING),
     rule("patroni.release_timelines", File(RELEASE_TIMELINES), &[], Write, NOTHING),
     rule("patroni.copy", File(COPY), &[], Write, NOTHING),

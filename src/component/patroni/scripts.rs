@@ -22,6 +22,8 @@ pub(super) const HANDOVER: &str = "/etc/patroni/handover";
 pub(super) const PREPARE_STOP: &str = "/etc/patroni/prepare-stop";
 /// Patroni runs it before a promotion.
 pub(super) const RESERVE_TIMELINES: &str = "/etc/patroni/reserve-timelines.py";
+/// Patroni runs it first, and cancels the promotion if a quorum standby has more WAL.
+pub(super) const CHECK_POSITION: &str = "/etc/patroni/check-position.py";
 /// Cleans up after a promotion that did not finish.
 pub(super) const RELEASE_TIMELINES: &str = "/etc/patroni/release-timelines";
 /// Patroni runs it to create a replica.
@@ -55,7 +57,8 @@ pub(super) const API_GUARD: &str = "/etc/patroni/api-guard";
 pub(super) const API_GUARD_UNIT: &str = "/etc/systemd/system/quorate-api-guard.service";
 
 /// The scripts that are read each time they run, each with its template.
-const SCRIPTS: [(&str, &str); 6] = [
+const SCRIPTS: [(&str, &str); 7] = [
+    (CHECK_POSITION, "patroni/check-position.py"),
     (HANDOVER, "patroni/handover"),
     (PREPARE_STOP, "patroni/prepare-stop"),
     (RESERVE_TIMELINES, "patroni/reserve-timelines.py"),

@@ -73,7 +73,15 @@ impl Render for Pgbackrest {
     }
 
     fn traces(&self, _: &dyn crate::platform::Platform) -> Vec<desired::LeftoverFile> {
-        let names = ["archive-checked.json", "drop-through", "dropped", "not-owner", "owner-lease", "spool-origin"];
+        let names = [
+            "archive-checked.json",
+            "drop-through",
+            "dropped",
+            "not-owner",
+            "owner-lease",
+            "owner-silent-after",
+            "spool-origin",
+        ];
         let state = names.map(|name| desired::LeftoverFile::File(format!("{STATE}/{name}")));
         state.into_iter().chain([desired::LeftoverFile::WithFolders(HOLD.to_owned())]).collect()
     }
@@ -142,6 +150,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
     }
     let is_sftp = matches!(backup.repository, Repository::Server(_));
     let library_user = if is_sftp { LibraryUser::PgbackrestWithSftp } else { LibraryUser::Pgbackrest };
+    let service = |is_wanted: bool| is_wanted.then(|| Service::of(ComponentName::Pgbackrest)).into_iter().collect();
     let desired = DesiredNode {
         packages: node.platform.backup_packages().iter().map(|&name| name.to_owned()).collect(),
         repositories: node.platform.library_archive(library_user).map(repository).into_iter().collect(),
@@ -156,7 +165,9 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
             ),
         ],
         files,
-        services: cluster.backup.iter().map(|_| Service::of(ComponentName::Pgbackrest)).collect(),
+        services: service(!backup.read_only),
+        // A copy has files but no timer.
+        reload_only_services: service(backup.read_only),
         ..DesiredNode::default()
     };
     rehearsal::add_units(desired, node, backup, templates)

@@ -100,6 +100,7 @@ SELECT pg_catalog.json_build_array('long_transaction', pg_catalog.date_part('epo
 SELECT pg_catalog.json_build_array('replication', pg_catalog.json_build_object(
     'slots', (SELECT coalesce(pg_catalog.json_object_agg(slot_name, pg_catalog.json_build_object(
             'database', database, 'plugin', plugin, 'active', active, 'lost', coalesce(wal_status = 'lost', false),
+            'two_phase', coalesce((pg_catalog.to_jsonb(s) ->> 'two_phase')::bool, false),
             'failover', coalesce((pg_catalog.to_jsonb(s) ->> 'failover')::bool, false), 'confirmed', confirmed_flush_lsn - '0/0', 'headroom', safe_wal_size,
             'restart', restart_lsn - '0/0', 'horizon_age', greatest(pg_catalog.age(xmin), pg_catalog.age(catalog_xmin)),
             'client', (SELECT CASE WHEN sync_state IN ('sync', 'quorum') THEN 'synchronous' ELSE 'asynchronous' END

@@ -115,6 +115,9 @@ pub fn copy_to_mirror_sql(name: &str, database: &str) -> String {
     )
 }
 
+/// How much more WAL than its original the copy of a slot may retain.
+const COPY_LAG: u64 = 1 << 30;
+
 /// Returns the slots of a server that are not permanent.
 pub fn local_slots<'a>(cluster: &Cluster, database: &'a Database) -> Vec<&'a str> {
     database.replication.slots.keys().map(String::as_str).filter(|name| !is_managed(cluster, name)).collect()
@@ -203,10 +206,11 @@ pub(super) fn retention(cluster: &Cluster, databases: &BTreeMap<&NodeName, &Data
         let local = local_slots(cluster, database);
         let slots = &database.replication.slots;
         for (name, slot) in slots {
-            // The copies on a replica follow the leader's slots.
-            let mut primaries = databases.values().filter(|other| !other.in_recovery);
-            let is_copy =
-                slot.database.is_some() && primaries.any(|primary| primary.replication.slots.contains_key(name));
+            // A copy on a replica follows the leader's slot. One that does not is reported like any other slot.
+            let primaries = databases.values().filter(|other| !other.in_recovery);
+            let mut originals = primaries.filter_map(|primary| primary.replication.slots.get(name));
+            let is_copy = slot.database.is_some()
+                && originals.any(|original| slot.lost == original.lost && slot.retained < original.retained + COPY_LAG);
             if database.in_recovery && (is_copy || !local.contains(&name.as_str())) {
                 continue;
             }

@@ -176,7 +176,7 @@ fn candidates(context: &mut Context<'_>) {
     let durable = context.cluster.durability != Durability::Async && context.known(&["durability", "patroni"]);
     let mode = context.cluster.durability;
     // Patroni's strict mode waits for only one standby, for which the default has a spare.
-    let is_strict = mode.is_strict() && durable && context.value("durability").is_some();
+    let is_strict = mode.is_strict() && durable && !context.cluster.has_default_durability;
     // The user may never have written the tags.
     let with_implied_tags = |help: Message| {
         let implied = nodes.iter().any(|node| node.is_special_replica()).then(|| {

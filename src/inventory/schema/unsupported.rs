@@ -10,7 +10,7 @@ const OTHER_STORE: Phrase = phrase!(
 );
 const WITHOUT_HAPROXY: Phrase =
     phrase!("quorate does not support a cluster without HAProxy. To choose its hosts, give them the role `haproxy`.");
-const WITHOUT_BACKUP: Phrase = phrase!("For a cluster without backups, delete the whole `backup` section.");
+const WITHOUT_BACKUP: Phrase = phrase!("For a cluster without backups, write `backup: none`.");
 const WITHOUT_KEEPALIVED: Phrase = phrase!("For a cluster without a VIP, write `vip: none`.");
 
 /// Sections (none for any), keys, and the answer. Spaces separate the names. `pgbouncer` also stands for `pgbouncer_port`.

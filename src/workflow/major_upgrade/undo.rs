@@ -158,7 +158,7 @@ fn effects(node: &NodeName, record: &UpgradeProgress, states: &UpgradeStates) ->
     });
     let subscriptions = (!record.subscriptions.is_empty()).then(|| {
         msg!(
-            "These subscriptions are disabled and lose their slots, because they would skip the changes that the new version has received: {names}. Drop each one, empty its tables and create it again.",
+            "These subscriptions are disabled, because they would skip the changes that the new version has received: {names}. Drop each one and its slot on the publisher, empty its tables and create it again.",
             names = record.subscriptions.join(", ")
         )
     });

@@ -98,9 +98,12 @@ impl Stage<Restore> for InspectCopy {
         let accepted = inspection.accept(checks);
         // A publisher never sends a change again that the subscription has confirmed.
         let skipped = (!inspection.subscriptions.is_empty() && !restore.is_rehearsal()).then(|| {
+            let names = inspection.subscriptions.join(", ");
+            if session.cluster.backup.is_none() {
+                return msg!("these subscriptions will be disabled in the copy; do not drop their slots, which the original uses: {names}");
+            }
             msg!(
-                "these subscriptions will be disabled and lose their slots, because they would skip changes: {names}; after the restore, drop each one, empty its tables and create it again",
-                names = inspection.subscriptions.join(", ")
+                "these subscriptions will be disabled, because they would skip changes: {names}; after the restore, drop each one and its slot on the publisher, empty its tables and create it again"
             )
         });
         let declared = session.cluster.postgresql.databases.iter().map(|database| database.name.as_str());

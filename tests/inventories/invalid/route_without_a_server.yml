@@ -8,3 +8,4 @@ durability: async
 haproxy:
   routes:
     - {name: current, port: 5002, to: sync}
+patroni: {watchdog: off}

@@ -11,3 +11,4 @@ postgresql:
   parameters: {archive_mode: off, archive_command: 'wal-g wal-push %p'}
 tls: off
 etcd: {auth: on}
+patroni: {watchdog: off}

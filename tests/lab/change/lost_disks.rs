@@ -7,6 +7,11 @@ use crate::harness::{Run, fed, until};
 /// Nothing of PostgreSQL runs after the first command, so that the deletion reaches no replica.
 const DESTROY: &str = "pkill -STOP -u postgres; rm -rf /var/lib/postgresql/17/lab/*; systemctl poweroff -ff";
 
+fn drop_packets(stage: &Stage, node: &str, rule: &str) {
+    let rules = format!("table inet fault {{ chain in {{ type filter hook input priority -10; {rule} drop; }}; }}");
+    fed(&mut stage.in_network_of(node, &["nft", "-f", "-"]), &rules).exits(0);
+}
+
 /// Gives a leader without a standby the time to acknowledge commits, and then destroys its disk.
 fn destroy_later(stage: &Stage, leader: &str) {
     let _ = Run::of(&mut stage.inside(leader, &["sh", "-c", &format!("sleep 5; {DESTROY}")]));
@@ -20,19 +25,23 @@ fn recover(stage: &mut Stage, lost: &str) {
     stage.wait_until_healthy();
 }
 
-/// The disk is lost while the leader shuts down.
+/// The disk is lost while the leader shuts down, and the candidate lacks the commits that the other standby has confirmed.
 pub(crate) fn during_a_switchover(stage: &mut Stage) {
-    let leader = stage.leader();
+    let (leader, [candidate, other]) = (stage.leader(), stage.standbys());
+    stage.move_vip_to(other);
     let stopping = "timeout 300 sh -c 'until grep -qs stopping /var/lib/postgresql/17/lab/postmaster.pid; do :; done'";
     let mut fault = stage.inside(leader, &["sh", "-c", &format!("{stopping} && {{ {DESTROY}; }}")]);
+    drop_packets(stage, candidate, &format!("ip saddr {} tcp sport 5432", stage.address(leader)));
     std::thread::scope(|threads| {
         threads.spawn(move || Run::of(&mut fault));
-        let [standby, _] = stage.standbys();
-        // The request's answer depends on when the host is lost.
-        let request =
-            format!("timeout 10 patronictl switchover --force --leader {leader} --candidate {standby} || true");
-        stage.root(standby, &request);
+        // Patroni refuses a request only once it has noticed the lag. Its answer depends on when the host is lost.
+        let request = format!(
+            "sleep 1; timeout 10 patronictl switchover --force --leader {leader} --candidate {candidate} || true"
+        );
+        stage.root(candidate, &request);
     });
+    stage.writer().good();
+    Run::of(&mut stage.in_network_of(candidate, &["nft", "delete", "table", "inet", "fault"])).exits(0);
     recover(stage, leader);
 }
 
@@ -40,9 +49,7 @@ pub(crate) fn during_a_switchover(stage: &mut Stage) {
 pub(crate) fn right_after_a_switchover(stage: &mut Stage) {
     let (former, [leader, _]) = (stage.leader(), stage.standbys());
     stage.move_vip_to(leader);
-    let rules =
-        "table inet fault { chain in { type filter hook input priority -10; iifname != lo tcp dport 5432 drop; }; }";
-    fed(&mut stage.in_network_of(leader, &["nft", "-f", "-"]), rules).exits(0);
+    drop_packets(stage, leader, "iifname != lo tcp dport 5432");
     stage.root(former, &format!("patronictl switchover --force --leader {former} --candidate {leader}"));
     until_true(stage, leader, "SELECT NOT pg_is_in_recovery()");
     destroy_later(stage, leader);

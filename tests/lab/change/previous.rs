@@ -105,7 +105,8 @@ pub(crate) fn updates_to_patroni_5_and_back() {
     let plan = stage.run(&["plan"]).exits(0).out;
     assert!(plan.contains("durability sync → quorum-strict") && plan.contains("4.1.6 → 5.0.0"), "{plan}");
     let writer = stage.writer();
-    for (verb, version, is_strict) in [("apply", "5.0.0", true), ("rollback", "4.1.6", false), ("apply", "5.0.0", true)]
+    for (verb, version, mode) in
+        [("apply", "5.0.0", json!("quorum")), ("rollback", "4.1.6", json!(true)), ("apply", "5.0.0", json!("quorum"))]
     {
         let mark = writer.good();
         stage.run(&[verb, "--yes"]).exits_with_any(&[0, 11]);
@@ -113,7 +114,8 @@ pub(crate) fn updates_to_patroni_5_and_back() {
         for node in NODES {
             assert_eq!(stage.patroni(node, "GET", "/patroni", None).1["patroni"]["version"], version);
         }
-        assert_eq!(stage.patroni("db01", "GET", "/config", None).1["synchronous_mode_strict"], is_strict);
+        let settings = stage.patroni("db01", "GET", "/config", None).1;
+        assert_eq!((&settings["synchronous_mode"], &settings["synchronous_mode_strict"]), (&mode, &json!(true)));
         stage.root("db01", &format!("patronictl switchover --force --candidate {}", stage.standbys()[0]));
         stage.standbys();
     }

@@ -130,7 +130,7 @@ pub(crate) fn finish_backup(stage: &Stage) {
 
 /// Makes the last write to the repository older than the time for which a takeover waits.
 pub(crate) fn age_repository(stage: &Stage, node: &str) {
-    stage.root(node, "find /mnt/shared/archive -exec touch -d '10 minutes ago' {} +");
+    stage.root(node, "find /mnt/shared/archive -exec touch -d '2 days ago' {} +");
 }
 
 /// A cluster is lost. The new one gets its state of one moment, and then that of a later one, which the first restore has left behind.

@@ -98,8 +98,6 @@ pub(crate) fn two_hosts_lost(stage: &mut Stage) {
 
 /// The leader and its synchronous standby are lost at once: the last replica leads only if somebody says so, and nothing but its data is left.
 pub(crate) fn last_replica(stage: &mut Stage) {
-    // A strict mode would wait for a standby of the survivor.
-    stage.apply_durability("sync");
     let survivor = stage.standbys()[1].to_owned();
     let lost: Vec<&str> = NODES.into_iter().filter(|node| *node != survivor).collect();
     stage.safety().allow(AllowedLoss::EndOfTimeline);
@@ -113,7 +111,10 @@ pub(crate) fn last_replica(stage: &mut Stage) {
     until("a refusal for want of etcd", || stage.run(&failover).err.contains("while etcd has no quorum").then_some(()));
     let recovered = stage.run(&[&["etcd", "recover", "--survivor", &survivor, "--yes"][..], &skip].concat());
     assert!(recovered.out.contains("quorate failover --help"), "{}", recovered.out);
-    stage.run(&failover).exits(0);
+    stage.run(&failover).exits_with_any(&[0, 11]);
+    // The survivor commits alone only if the inventory allows that.
+    stage.set_durability("sync");
+    stage.run(&[APPLY, &skip].concat()).exits(11);
     writer.good();
     stage.boot();
     stage.run(APPLY).exits(0);

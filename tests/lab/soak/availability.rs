@@ -118,6 +118,7 @@ impl Soak {
                     own["Role"] == "Quorum Standby" && standbys + 2 >= hosts::with_role(&self.stage, "postgresql").len()
                 }
             };
-        (own["Role"] == "Leader" || is_promotable) && (standbys > 0 || !self.cluster.durability.is_strict())
+        (own["Role"] == "Leader" || is_promotable)
+            && (standbys > 0 || !matches!(self.cluster.durability, Durability::SyncStrict | Durability::QuorumStrict))
     }
 }

@@ -39,7 +39,7 @@ pub(super) fn install(name: &str, cluster: &Cluster) -> Stage {
     fs::set_permissions(repository(&stage), fs::Permissions::from_mode(0o777)).expect("a directory in the share");
 
     let entry = assign_roles(&mut stage, cluster.shape);
-    stage.set_durability(cluster.durability.as_str());
+    stage.set_durability(json!(cluster.durability).as_str().expect("a word"));
     stage.set("timings.preset", json!(cluster.preset));
     stage.set("postgresql.parameters.wal_level", json!("logical"));
     // The default would be a quarter of this machine's memory for each host.

@@ -46,6 +46,7 @@ pub(super) enum Durability {
     Sync,
     SyncStrict,
     Quorum,
+    QuorumStrict,
     Async,
 }
 

@@ -42,7 +42,9 @@ pub fn undeclared_slots<'a>(cluster: &Cluster, leader: &'a Database) -> Vec<Unde
             && !is_managed(cluster, name)
             && !copies_one_table(name)
     });
-    slots.map(|(name, state)| UndeclaredSlot { name, state, replicas_can_copy }).collect()
+    slots
+        .map(|(name, state)| UndeclaredSlot { name, state, replicas_can_copy: replicas_can_copy && !state.two_phase })
+        .collect()
 }
 
 impl UndeclaredSlot<'_> {
@@ -67,6 +69,12 @@ impl UndeclaredSlot<'_> {
             name = self.name,
             nodes = crate::component::parts::listed(nodes.iter().copied())
         );
+        if self.state.two_phase {
+            let remedy = msg!(
+                "PostgreSQL cannot copy a slot with `two_phase`. Create the slot or its subscription without that option."
+            );
+            return report(text).naming(nodes).remedy(remedy);
+        }
         let [database, plugin] = [&self.state.database, &self.state.plugin].map(|text| serde_json::json!(text));
         let line = format!("- {{name: {}, database: {database}, plugin: {plugin}}}", self.name);
         let declare = msg!("Add `{line}` to `postgresql.slots`, and run `quorate apply`, which restarts the replicas.");

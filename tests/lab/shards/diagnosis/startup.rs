@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::change::scenario::parts;
-use crate::change::stage::{NODES, Stage};
+use crate::change::stage::Stage;
 use crate::change::table::APPLY;
 use crate::harness::until;
 

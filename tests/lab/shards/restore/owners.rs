@@ -59,6 +59,14 @@ pub(super) fn run() {
         stage.sql(stage.leader(), "SELECT failed_count > 0 FROM pg_stat_archiver").filter(|is| is == "t")
     });
     assert_eq!(files(&stage, "00000001*"), archived);
+
+    // The hint gives the repository back.
+    for node in ["db04", "db05", "db06"] {
+        stage.switch_off(node);
+    }
+    stage.root("db01", "patronictl edit-config --force -s quorate_repository_claimed_at=$(date +%s)");
+    until("a backup", || (stage.run(&["backup", "now"]).code == 0).then_some(()));
+    assert_ne!(files(&stage, "00000001*"), archived);
     stage.down();
 }
 
@@ -88,9 +96,9 @@ fn copy_only_reads(stage: &mut Stage) {
 
 fn takeover(stage: &mut Stage) {
     stage.run(APPLY).exits(9);
-    let writes =
+    let script =
         format!("for _ in $(seq 600); do runuser -u postgres -- psql -Xqd lab -c '{INSERT}' >/dev/null; sleep 2; done");
-    let writer = Background::start(stage.inside(stage.leader(), &["sh", "-c", &writes]));
+    let writer = Background::start(stage.inside(stage.leader(), &["sh", "-c", &script]));
     assert_says(&stage.run(RESTORE).exits(5), "is still writing to the backup repository");
     drop(writer);
 
