@@ -103,7 +103,7 @@ pub(crate) fn updates_to_patroni_5_and_back() {
     let mut stage = with_pooler_and_backups("patroni-release");
     install(&mut stage, &released_binary());
     let plan = stage.run(&["plan"]).exits(0).out;
-    assert!(plan.contains("durability sync → quorum-strict") && plan.contains("4.1.6 → 5.0.0"), "{plan}");
+    assert!(plan.contains("durability sync → quorum-strict") && plan.contains("changes to 5.0.0"), "{plan}");
     let writer = stage.writer();
     for (verb, version, mode) in
         [("apply", "5.0.0", json!("quorum")), ("rollback", "4.1.6", json!(true)), ("apply", "5.0.0", json!("quorum"))]
@@ -185,11 +185,13 @@ pub(crate) fn gets_the_new_defaults() {
 
     let writer = stage.writer();
     let mark = writer.good();
-    stage.run(&["apply", "--yes"]).exits(0);
+    // Nobody reads the slot, so it has no copy.
+    stage.run(&["apply", "--yes"]).exits(11);
     let period = writer.since(mark);
     assert_eq!(stage.leader(), leader);
     period.assert_interrupted_at_most(2);
     until_true(&stage, leader, "SELECT count(*) = 1 FROM pg_replication_slots WHERE slot_name = 'existing'");
+    stage.sql_in("lab", leader, "SELECT pg_drop_replication_slot('existing')").expect("the slot");
     assert_eq!(stage.everywhere("SHOW hot_standby_feedback"), ["on"; 3]);
     assert!(stage.run(&["apply"]).exits(0).err.contains("nothing to do"));
     refuses_a_newer_state_format(&stage);

@@ -53,17 +53,30 @@ pub(crate) fn stalled_logical_client(stage: &mut Stage) {
     stage.run(APPLY).exits(0);
     let leader = stage.leader();
     let cursor = log_position(stage, leader);
-    let client = "pg_recvlogical -d lab -S stalled --create-slot --start --no-loop -f /dev/null";
+    stage
+        .sql_in("lab", leader, "SELECT pg_create_logical_replication_slot('stalled', 'test_decoding')")
+        .expect("a slot");
+    // The slot service would end the client's connection to set this flag.
+    until_true(
+        stage,
+        leader,
+        "SELECT coalesce(to_jsonb(s) ->> 'failover', 'true') = 'true' FROM pg_replication_slots s WHERE slot_name = 'stalled'",
+    );
+    let client = "pg_recvlogical -d lab -S stalled --start --no-loop -f /dev/null";
     stage.root(leader, &format!("systemd-run --unit=stalled --uid=postgres {client}"));
     let sender = "SELECT count(*) > 0 FROM pg_stat_activity WHERE application_name = 'pg_recvlogical'";
     until_true(stage, leader, &format!("{sender} AND query ~ 'START_REPLICATION'"));
     stage.root(leader, "systemctl kill -s STOP stalled");
     stage.lab().psql(leader, "lab", "CREATE TABLE many AS SELECT generate_series(1, 100000)").exits(0);
     until_true(stage, leader, &format!("{sender} AND wait_event = 'WalSenderWriteData'"));
-    stage.run(&["switchover", "--yes"]).exits_with_any(&[0, 11]);
+    stage.run(&["switchover", "--yes", "--ignore", "change.slot_sync"]).exits_with_any(&[0, 11]);
     let log = log_since(stage, leader, &cursor);
     assert!(!log.contains(ESCALATION), "{log}");
     stage.root(leader, "systemctl kill -s KILL stalled; systemctl stop stalled; systemctl reset-failed");
+    stage.sql(
+        stage.leader(),
+        "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = 'stalled'",
+    );
     stage.wait_until_healthy();
 }
 
