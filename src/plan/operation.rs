@@ -310,7 +310,12 @@ fn failover(cluster: &Cluster, state: &ClusterState, node: &NodeName) -> Option<
     let at_risk = (!slots.is_empty())
         .then(|| msg!("the clients of these logical slots can be ahead of {node}, and then skip changes: {slots}"));
     let indexes = super::releases::indexes_at_risk(state, node);
-    Some(action.effect(Message::clauses(std::iter::once(effect).chain(missed).chain(at_risk).chain(indexes))))
+    let is_alone = state.durability(cluster).is_strict() && state.wal_end.keys().all(|name| name == node);
+    let waits = is_alone.then(|| msg!("commits wait until {node} has a standby; to let it commit alone, run `patronictl edit-config -s synchronous_mode_strict=false` there"));
+    Some(
+        action
+            .effect(Message::clauses(std::iter::once(effect).chain(missed).chain(at_risk).chain(indexes).chain(waits))),
+    )
 }
 
 fn restore(cluster: &Cluster, leader: &NodeName, moment: &str) -> Action {

@@ -42,19 +42,22 @@ def position(status: Any) -> int:
 
 
 def is_ahead(other: Any, own: Any) -> bool:
-    may_lead = not other.get("tags", {}).get("nofailover")
+    may_lead = not other.get("tags", {}).get("nofailover") and not other.get("watchdog_failed")
     return may_lead and other.get("timeline") == own.get("timeline") and position(other) > position(own) > 0
 
 
 def main() -> int:
-    members = get(f"{API_URL}/cluster").get("members", [])
+    cluster = get(f"{API_URL}/cluster")
+    # In maintenance mode, no election would follow.
+    members = [] if cluster.get("pause") else cluster.get("members", [])
     standbys = {member["name"]: member["api_url"] for member in members if member["role"] == "quorum_standby"}
     with ThreadPoolExecutor() as threads:
         others = dict(zip(standbys, threads.map(get, standbys.values())))
     # In an orderly switchover, the last WAL may still be on its way.
     deadline = time.monotonic() + TIMEOUT_SECONDS
+    own: Any = {}
     while True:
-        own = get(f"{API_URL}/patroni")
+        own = get(f"{API_URL}/patroni") or own
         ahead = [name for name, other in others.items() if is_ahead(other, own)]
         if not ahead:
             return 0

@@ -118,12 +118,18 @@ postgresql:
   pg_hosts:
     - '# no entries'
   # From Patroni 5 on, the variant for a member's role replaces each of these lists, and overrides `parameters`.
-{%- for role in ["primary", "replica", "standby_leader"] %}
-  pg_hba_{{ role }}: *hba
-  pg_ident_{{ role }}: *ident
-  pg_hosts_{{ role }}: []
-  parameters_{{ role }}: {}
-{%- endfor %}
+  pg_hba_primary: *hba
+  pg_ident_primary: *ident
+  pg_hosts_primary: []
+  parameters_primary: {}
+  pg_hba_replica: *hba
+  pg_ident_replica: *ident
+  pg_hosts_replica: []
+  parameters_replica: {}
+  pg_hba_standby_leader: *hba
+  pg_ident_standby_leader: *ident
+  pg_hosts_standby_leader: []
+  parameters_standby_leader: {}
   rewind:
     - 'progress'
   callbacks: {}

@@ -53,8 +53,9 @@ fn the_approved_standby_is_promoted_although_another_one_has_overtaken_it() {
 
 #[test]
 fn the_plan_is_out_of_date_if_the_approved_standby_is_no_longer_synchronous() {
-    let world = Bench::installed();
-    let outcome = Bench::new().within(&world, async |context| {
+    let bench = Bench::with_named_standby();
+    let world = bench.install();
+    let outcome = bench.within(&world, async |context| {
         let (mut fleet, events) = (world.fleet(), quorate::observe::Events::channel().0);
         let approve = async |_: &_| {
             tokio::time::sleep(APPROVAL).await;

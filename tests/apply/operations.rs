@@ -491,7 +491,8 @@ fn synchronous_count(world: &Shared) -> Option<u64> {
 
 #[test]
 fn a_switchover_makes_an_asynchronous_replica_synchronous_first() {
-    let (bench, world) = (Bench::new(), Bench::installed());
+    let bench = Bench::with_named_standby();
+    let world = bench.install();
     let reasons = |node: &str| to(node).actions(&bench.cluster, &state()).remove(0).why;
     assert!(reasons("db02").is_empty() && reasons("db03")[0].to_string().contains("synchronous_node_count"));
     well(&bench.operate(&world, &to("db03")));
@@ -512,12 +513,13 @@ fn a_replica_with_the_nosync_tag_is_refused() {
 
 /// A run that can still reach a host resets the count. After a killed run, `apply` does.
 fn a_raised_synchronous_count_does_not_remain(sweep: Sweep) {
-    let bench = Bench::new();
-    let whole = Bench::installed();
+    let bench = Bench::with_named_standby();
+    let start = bench.install().with(|world| world.clone());
+    let whole = Shared::of(start.clone());
     well(&bench.operate(&whole, &to("db03")));
     for (at, id) in sweep.select(whole.ids(0).into_iter().enumerate()) {
         for fault in [Fault::Dead, Fault::Code(1)] {
-            let world = Bench::installed();
+            let world = Shared::of(start.clone());
             world.with(|world| world.fault = Some((at, fault)));
             let code = bench.operate(&world, &to("db03")).code();
             let after = format!("{fault:?} at command {at}, {id:?}, exit code {code}");

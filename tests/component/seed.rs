@@ -198,7 +198,6 @@ faults! {
         !node.has(unit, "Restart=on-failure") || !node.text(unit).contains("\nExecReload=")
             || !node.text(unit).contains("etcd.service") || node.text(unit).contains("Requires=")
     };
-    f19_writes_do_not_depend_on_one_standby: |node| node.dcs["synchronous_mode_strict"] == true && node.dcs["synchronous_mode"] != "quorum";
     f20_no_parameter_is_gone: |node| !node.parameter("wal_keep_segments").is_null();
     f21_checkpoints_are_minutes_apart: |node| seconds(node.parameter("checkpoint_timeout")) < 300;
     f22_patroni_alone_names_the_synchronous_standbys: |node| !node.parameter("synchronous_standby_names").is_null();

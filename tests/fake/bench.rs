@@ -60,6 +60,14 @@ impl Bench {
         Self::of(common::cluster(3))
     }
 
+    /// The same with one synchronous standby instead of a quorum.
+    pub(crate) fn with_named_standby() -> Self {
+        Self::of(common::shaped(
+            &["etcd,postgresql,haproxy,keepalived"; 3],
+            "vip: 192.168.13.48\ndurability: sync-strict",
+        ))
+    }
+
     pub(crate) fn of(cluster: Cluster) -> Self {
         let secrets = common::secrets(&cluster);
         let cache = tempfile::tempdir().unwrap();
@@ -157,7 +165,12 @@ impl Bench {
 
     /// Bare hosts.
     pub(crate) fn world(&self) -> Shared {
-        Shared::bare(&self.cluster, self.dcs.clone())
+        let mut dcs = self.dcs.clone();
+        // A test may have selected a version of Patroni since, whose default has no quorum.
+        if self.cluster.durability == quorate::cluster::Durability::SyncStrict {
+            dcs["synchronous_mode"] = true.into();
+        }
+        Shared::bare(&self.cluster, dcs)
     }
 
     /// Hosts that the article's inventory was applied to.

@@ -127,7 +127,7 @@ impl World {
         let machine = self.machines.get_mut(name).unwrap();
         let file = machine.live.get_mut(CONFIGURATION).unwrap();
         let text: String = file.text().split_inclusive('\n').filter(|line| !line.contains(MARK)).collect();
-        let text = text.replace("  pg_hba:\n", &format!("  pg_hba:\n{rules}"));
+        let text = text.replace("  pg_hba: &hba\n", &format!("  pg_hba: &hba\n{rules}"));
         file.edit(&format!("{}\n{tags}", text.split_once("\ntags:").unwrap().0));
         (file.modified, machine.units.get_mut("patroni.service").unwrap().reloaded) = (clock, clock + 0.001);
         self.patroni_reads(name);

@@ -104,7 +104,8 @@ fn a_service_that_a_node_does_not_run_is_no_fault() {
     for (name, roles, entry) in
         [("witness", WITNESS, VIP), ("proxies", SEPARATE_PROXIES, VIP), ("no-vip", SEPARATE_PROXIES, "vip: none")]
     {
-        let look = look(&shaped(roles, entry), &[]);
+        // The answers were recorded in this mode.
+        let look = look(&shaped(roles, &format!("{entry}\ndurability: sync")), &[]);
         let screen = status(&look, Style::default());
         assert_eq!((look.level, look.can_lose), (Level::Ok, Some(1)), "{screen}");
         assert!(page(&look, "now", Style::default()).contains("<dt>roles</dt>"));

@@ -151,7 +151,10 @@ sweep!(a_restore_survives_a_failure_of_each_request);
 #[test]
 fn the_first_backup_starts_after_the_final_verification() {
     let world = Bench::installed();
-    assert!(restore(&Bench::new(), &world, RestorePurpose::Replace));
+    let bench = crate::fake::bench::changed(|cluster| {
+        cluster.backup = crate::common::with_backup("repository: /mnt/backup").backup
+    });
+    assert!(restore(&bench, &world, RestorePurpose::Replace));
     let ids = world.ids(0);
     let last = |id| ids.iter().rposition(|other| *other == id).unwrap();
     // The verification follows the end of the history entry.

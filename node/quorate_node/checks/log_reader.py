@@ -45,7 +45,8 @@ class Entry:
 
 def journal(options: list[str], limit: int, seconds: float, *, all_boots: bool = False) -> tuple[list[Entry], bool]:
     """Returns the newest `limit` bytes of this boot's selected entries, oldest first, and whether older ones were left out."""
-    command = ["journalctl", "--quiet", "--reverse", "--all", "--no-hostname", "--output=short-unix", *([] if all_boots else ["--boot"]), *options]
+    boots = [] if all_boots else ["--boot"]
+    command = ["journalctl", "--quiet", "--reverse", "--all", "--no-hostname", "--output=short-unix", *boots, *options]
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as child:
         timer = threading.Timer(seconds, child.kill)
         timer.start()

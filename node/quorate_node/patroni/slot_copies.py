@@ -35,7 +35,8 @@ CREATION_SECONDS = 86_400
 # PostgreSQL cannot copy the option `two_phase`, without which a subscriber would wait for its own prepared transaction.
 LISTING = """
 SELECT coalesce(json_object_agg(slot_name, json_build_array(database, plugin, restart_lsn - '0/0', confirmed_flush_lsn - '0/0')), '{}')
-FROM pg_catalog.pg_replication_slots WHERE NOT (temporary OR two_phase) AND confirmed_flush_lsn IS NOT NULL AND wal_status IS DISTINCT FROM 'lost'
+FROM pg_catalog.pg_replication_slots
+WHERE NOT (temporary OR two_phase) AND confirmed_flush_lsn IS NOT NULL AND wal_status IS DISTINCT FROM 'lost'
 """
 
 

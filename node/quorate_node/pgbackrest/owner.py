@@ -102,7 +102,7 @@ def require(site: Site) -> None:
     if archive := newest_archive(site):
         settings, (claimed_system, stored) = dynamic_configuration(site), read_claim(site, archive)
         claimed_at = int(settings.get(CLAIMED_AT) or 0)
-        refused = f"{site.location} {claimed_at}"
+        refused = f"{site.location} {max(claimed_at, members.promoted_at(settings))}"
         is_copy = COPY_OF in settings and settings[COPY_OF] == identity(site)
         # A second site has no claim of its own. Its promotion counts as one, so that only the latest leader writes.
         if stored and not members.is_standby(settings):

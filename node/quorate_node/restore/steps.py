@@ -179,7 +179,8 @@ def recovered_plan(site: Site, expected_time: str | None = None) -> Plan:
 
 def is_other_cluster(site: Site, plan: Plan) -> bool:
     """An earlier copy has the same system identifier as the original."""
-    return site.is_read_only or int(control_data(site, Directories(site.data).copy)["Database system identifier"]) != plan["live"]["system_id"]
+    control = control_data(site, Directories(site.data).copy)
+    return site.is_read_only or int(control["Database system identifier"]) != plan["live"]["system_id"]
 
 
 def coverage(plan: Plan, position: wal.Position) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import os
 import shutil
 import subprocess
@@ -12,9 +11,9 @@ import time
 from ..common import process
 from ..common.texts import Refusal
 from ..patroni import members
-from ..patroni.edit import edit_configuration
 from ..patroni.client import is_rewinding
 from ..patroni.configuration import PATRONI_CONFIGURATION, configured_directory
+from ..patroni.edit import edit_configuration
 from ..pgbackrest import site_mark
 from ..pgbackrest.site import STATE
 from ..postgresql import side_copy, wal

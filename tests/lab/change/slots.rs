@@ -103,6 +103,7 @@ pub(crate) fn undeclared_slots(stage: &mut Stage) {
     create(SLOT);
     let (subscriber, writer) = (Subscriber::start(stage), stage.writer());
     let mark = writer.good();
+    stage.wait_until_healthy();
     stage.run(&["switchover", "--yes"]).exits_with_any(&[0, 11]);
     stage.wait_until_healthy();
     isolate_leader(stage, true);

@@ -112,10 +112,10 @@ pub(crate) fn last_replica(stage: &mut Stage) {
     until("a refusal for want of etcd", || stage.run(&failover).err.contains("while etcd has no quorum").then_some(()));
     let recovered = stage.run(&[&["etcd", "recover", "--survivor", &survivor, "--yes"][..], &skip].concat());
     assert!(recovered.out.contains("quorate failover --help"), "{}", recovered.out);
-    eprintln!("{:?}", stage.run(&failover));
-    // The survivor commits alone only if the inventory allows that.
-    stage.set_durability("sync");
-    stage.run(&[APPLY, &skip].concat()).exits(11);
+    // The survivor has no standby, so its commits wait until the operator follows the plan's advice.
+    let advice = "patronictl edit-config -s synchronous_mode_strict=false";
+    assert!(stage.run(&failover).exits(12).err.contains(advice));
+    stage.root(&survivor, &format!("{advice} --force"));
     writer.good();
     stage.boot();
     stage.run(APPLY).exits(0);

@@ -123,7 +123,9 @@ fn missing_standby_hint(cluster: &Cluster, leader: &NodeName, database: &Databas
             "`ALTER SYSTEM` overrides the standby that Patroni chooses. Run `quorate psql -- -c 'ALTER SYSTEM RESET synchronous_standby_names' -c 'SELECT pg_reload_conf()'`."
         )
     } else if cluster.durability.is_strict() {
-        msg!("Start a replica with `quorate apply`, or repair one with `quorate reinit`.")
+        msg!(
+            "Start a replica with `quorate apply`, or repair one with `quorate reinit`. If none can return soon, `patronictl edit-config -s synchronous_mode_strict=false` lets the leader commit alone until the next `quorate apply`."
+        )
     } else {
         msg!(
             "Patroni replaces a failed standby within seconds, if it can write to etcd. If commits still wait, start the standby again, and run `quorate logs {leader} patroni`."

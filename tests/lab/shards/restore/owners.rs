@@ -80,8 +80,11 @@ fn copy_only_reads(stage: &mut Stage) {
         assert_eq!(sql(stage, other_leader(stage), "SELECT count(*) FROM orders"), rows.to_string());
         sql(stage, other_leader(stage), &format!("INSERT INTO orders VALUES (2), (3); {INSERT}"));
         stage.run(&["restore", "--forget", "--yes"]).exits(0);
-        let segment =
-            sql(stage, stage.leader(), "INSERT INTO orders VALUES (1); SELECT pg_walfile_name(pg_switch_wal())");
+        let segment = sql(
+            stage,
+            stage.leader(),
+            "BEGIN; INSERT INTO orders VALUES (1); COMMIT; SELECT pg_walfile_name(pg_switch_wal())",
+        );
         until("the archived segment", || (!files(stage, &format!("{segment}-*")).is_empty()).then_some(()));
     }
     wait_until_healthy(&stage.written("inventory"), |verb| stage.run(verb));
