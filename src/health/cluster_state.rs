@@ -94,8 +94,11 @@ pub struct ClusterState {
 
 impl ClusterState {
     /// Returns the replication mode that is in effect. Patroni has no synchronous standbys at a standby site.
-    pub const fn durability(&self, cluster: &Cluster) -> Durability {
-        if self.is_standby { Durability::Async } else { cluster.durability }
+    /// A cluster keeps the default of an earlier release until the next `apply`.
+    pub fn durability(&self, cluster: &Cluster) -> Durability {
+        let live = self.settings.as_ref().filter(|_| cluster.has_default_durability).and_then(Durability::of_settings);
+        let former_default = live.filter(|mode| *mode != Durability::Async);
+        if self.is_standby { Durability::Async } else { former_default.unwrap_or(cluster.durability) }
     }
 
     /// Returns the streaming replicas that can be synchronous standbys.

@@ -249,7 +249,7 @@ fn switchover(cluster: &Cluster, state: &ClusterState, leader: &NodeName, named:
     let action = database::switchover(cluster, state, leader, to.as_ref(), expected, Origin::Operator);
     match to.as_ref().filter(|node| guards::lacks_synchronous_role(state, node)) {
         None => action,
-        Some(node) if cluster.durability.is_quorum() => {
+        Some(node) if state.durability(cluster).is_quorum() => {
             action.because(msg!("waits until Patroni has made {node} a quorum standby"))
         }
         Some(node) => action.because(msg!(

@@ -233,7 +233,7 @@ fn a_cluster_is_installed_from_the_programs_in_a_bundle() {
         let selected = manifest.select_earlier_versions(&mut bench.cluster);
         let outdated = match release {
             BEFORE_TLS => 3,
-            "e02e7eda" | "2625b2dd" => 0,
+            "e02e7eda" | "2625b2dd" => 1,
             _ => 2,
         };
         assert_eq!(selected.len(), outdated, "{release}");

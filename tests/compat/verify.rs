@@ -80,6 +80,7 @@ fn only_the_changes_of_a_release_are_accepted() {
         set(cluster, "autovacuum_vacuum_cost_limit", 200);
         cluster.postgresql.hba.push(HbaRule::parse("host all all 127.0.0.1/32 scram-sha-256").unwrap());
         cluster.haproxy.replica_fallback ^= true;
+        cluster.durability = quorate::cluster::Durability::Sync;
     });
     earlier.dcs = earlier.fill();
     let world = earlier.install();

@@ -51,7 +51,7 @@ impl Lab {
         let dcs = serde_json::from_str(include_str!("../fixtures/probe/dcs.json")).unwrap();
         let mut cluster = common::cluster(3);
         // The mode in which the answers were recorded.
-        cluster.durability = quorate::cluster::Durability::Sync;
+        (cluster.durability, cluster.has_default_durability) = (quorate::cluster::Durability::Sync, false);
         Self { hba: quorate::component::postgresql::hba(&cluster), cluster, dcs, raw }
     }
 

@@ -152,7 +152,7 @@ sweep!(a_restore_survives_a_failure_of_each_request);
 fn the_first_backup_starts_after_the_final_verification() {
     let world = Bench::installed();
     let bench = crate::fake::bench::changed(|cluster| {
-        cluster.backup = crate::common::with_backup("repository: /mnt/backup").backup
+        cluster.backup = crate::common::with_backup("repository: /mnt/backup").backup;
     });
     assert!(restore(&bench, &world, RestorePurpose::Replace));
     let ids = world.ids(0);

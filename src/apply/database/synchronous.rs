@@ -34,7 +34,7 @@ pub(super) async fn while_synchronous<T>(
         return switch.await;
     }
     // In quorum mode, Patroni adds every eligible replica without a change of the count.
-    if cluster.durability.is_quorum() {
+    if state.durability(cluster).is_quorum() {
         wait_until_synchronous(run, leader, candidate).await?;
         return switch.await;
     }

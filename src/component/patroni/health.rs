@@ -269,7 +269,13 @@ fn sync(cluster: &Cluster, members: &[Member]) -> Finding {
     let too_few = msg!(
         "Make sure that a replica is streaming; Patroni then makes it a synchronous standby. Without a synchronous standby, commits are stored only on the leader (`durability: sync`) or wait (the strict modes)."
     );
-    match cluster.durability {
+    // The default changes with a release or with the inventory. `patroni.settings` reports that an `apply` is due.
+    let mode = match (cluster.has_default_durability, count("sync_standby"), count("quorum_standby")) {
+        (true, 1.., 0) => Durability::Sync,
+        (true, 0, 1..) => Durability::Quorum,
+        _ => cluster.durability,
+    };
+    match mode {
         Durability::Async => {
             let synchronous = [names("sync_standby"), names("quorum_standby")].concat();
             if synchronous.is_empty() {

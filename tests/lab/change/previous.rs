@@ -102,6 +102,9 @@ fn with_pooler_and_backups(name: &str) -> Stage {
 pub(crate) fn updates_to_patroni_5_and_back() {
     let mut stage = with_pooler_and_backups("patroni-release");
     install(&mut stage, &released_binary());
+    // The cluster can be operated before it is updated.
+    stage.wait_until_healthy();
+    stage.switch_over_to(stage.standbys()[1]);
     let plan = stage.run(&["plan"]).exits(0).out;
     assert!(plan.contains("durability sync → quorum-strict") && plan.contains("changes to 5.0.0"), "{plan}");
     let writer = stage.writer();

@@ -129,7 +129,7 @@ pub(crate) fn finish_backup(stage: &Stage) {
 }
 
 /// Makes the last write to the repository older than the time for which a takeover waits.
-pub(crate) fn age_repository(stage: &Stage, node: &str) {
+fn age_repository(stage: &Stage, node: &str) {
     stage.root(node, "find /mnt/shared/archive -exec touch -d '2 days ago' {} +");
 }
 

@@ -153,7 +153,8 @@ pub(crate) fn paused_clients(stage: &mut Stage) {
     let silent = "SELECT count(*) = 2 FROM pg_stat_replication WHERE usename = 'lab' AND coalesce(reply_time, backend_start) < now() - interval '20 s'";
     until_true(stage, leader, silent);
     let since = stage.root(leader, "date +%s");
-    stage.run(&["switchover", "--yes"]).exits(0);
+    // The former leader gets no new copy of a slot whose client is paused.
+    stage.run(&["switchover", "--yes"]).exits(11);
     // Without the script that ends their sessions, the shutdown would wait for `wal_sender_timeout`.
     let journal = stage.root(leader, &format!("journalctl -u patroni --since @{since} -o cat"));
     assert!(!journal.contains("due to replication timeout"), "{journal}");

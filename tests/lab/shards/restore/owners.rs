@@ -4,7 +4,6 @@ use serde_json::{Value, json};
 
 use crate::base::hosts_with_packages;
 use crate::change::backups::with_backups;
-use crate::change::restores::age_repository;
 use crate::change::stage::{NODES, Stage};
 use crate::change::table::APPLY;
 use crate::change::workload::Background;
@@ -108,7 +107,7 @@ fn takeover(stage: &mut Stage) {
     for node in NODES {
         stage.switch_off(node);
     }
-    age_repository(stage, "db04");
+    // This waits until the lease of the old cluster has expired.
     stage.run(RESTORE).exits(0);
     stage.run(APPLY).exits(0);
     stage.run(&["backup", "now"]).exits(0);
