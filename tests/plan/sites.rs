@@ -191,7 +191,7 @@ fn a_failover_names_the_logical_slots_at_risk() {
     let slots = "postgresql: {parameters: {wal_level: logical}, slots: [barman, {name: orders, database: postgres, plugin: pgoutput}]}";
     let actions = quorate::plan::Operation::Failover(name("db02"))
         .actions(&crate::common::cluster_with(slots), &ClusterState::default());
-    assert!(actions[0].effect.english().ends_with("skip changes: orders"), "{actions:?}");
+    assert!(actions[0].effect.english().contains("skip changes: orders;"), "{actions:?}");
 }
 
 #[test]

@@ -128,7 +128,7 @@ fn the_cost_of_a_loss_follows_the_current_state() {
         [vec![Failover, VipMoves, ReadsStop], vec![StandbyChanges, ReadsStop], vec![]]
     );
     assert_eq!(losses(&look(&witness, &["db03"])), [[WritesStop, QuorumLost], [WritesStop, QuorumLost]]);
-    witness.durability = Durability::SyncStrict;
+    (witness.durability, witness.has_default_durability) = (Durability::SyncStrict, false);
     assert_eq!(losses(&look(&witness, &[])), [vec![WritesStop], vec![WritesStop], vec![]]);
 
     let proxies = shaped(SEPARATE_PROXIES, VIP);

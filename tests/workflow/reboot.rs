@@ -77,10 +77,10 @@ fn a_declined_reboot_leaves_the_record_as_it_was() {
 
 #[test]
 fn a_reboot_uses_the_running_patroni_if_the_target_version_is_not_installed() {
-    let earlier = crate::fake::bench::changed(|cluster| {
-        cluster.ask_for(quorate::cluster::Daemon::Patroni, quorate::cluster::Version::new(4, 1, 5));
-    });
+    let mut earlier = Bench::with_named_standby();
+    earlier.cluster.ask_for(quorate::cluster::Daemon::Patroni, quorate::cluster::Version::new(4, 1, 5));
+    earlier.fill();
     let world = earlier.install();
-    User::new(&world).run(&Bench::new(), &mut reboot_all()).unwrap();
+    User::new(&world).run(&Bench::with_named_standby(), &mut reboot_all()).unwrap();
     assert_eq!(rebooted(&world), NODES);
 }
