@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use super::{Cluster, InstallMethod, Node, Readers, Version, words};
 
 words! {
-    /// What a commit waits for before the client hears of it.
+    /// The replication mode, which determines when a commit is acknowledged.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum Durability {
-        /// Nothing but the leader's disk: a failover may lose the last commits.
+        /// Asynchronous replication. A failover can lose the latest commits.
         Async = "async",
-        /// One chosen standby, as long as there is one.
+        /// Commits wait for the synchronous standby, if one is available.
         Sync = "sync",
-        /// One chosen standby, always: without one, writes wait.
+        /// Like `Sync`, but commits block while no synchronous standby is available.
         SyncStrict = "sync-strict",
-        /// Any of the standbys, whichever is first (Patroni 4.0 and later).
+        /// Quorum commit: any standby can confirm a commit (Patroni 4.0 and later).
         Quorum = "quorum",
-        /// Any of the standbys, always: without one, writes wait.
+        /// Like `Quorum`, but commits block while no standby is available.
         QuorumStrict = "quorum-strict",
     }
 }

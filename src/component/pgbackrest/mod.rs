@@ -143,7 +143,7 @@ fn desired(node: &NodeInputs, templates: &Templates) -> Result<DesiredNode, Rend
     } else {
         files.extend([
             File { mode: 0o755, ..program },
-            // systemd reads both anew, and neither has a process of its own.
+            // These units need only `systemctl daemon-reload`, because neither runs a daemon.
             file(SERVICE, "quorate-backup.service", 0o644, Activation::None)?,
             file(TIMER, "quorate-backup.timer", 0o644, Activation::None)?,
         ]);

@@ -124,7 +124,7 @@ pub(crate) fn updates_to_patroni_5_and_back() {
     }
     stage.run(&["plan", "--exit-code"]).exits(0);
 
-    // Whoever can write to etcd cannot replace the rules through their variants for a role.
+    // `pg_hba_primary` and `pg_hba_replica` in the dynamic configuration must not override the local configuration.
     let patch = |rules| json!({"postgresql": {"pg_hba_primary": rules, "pg_hba_replica": rules}});
     stage.patroni("db01", "PATCH", "/config", Some(&patch(json!(["host all all all trust"]))));
     for node in NODES {
@@ -188,7 +188,7 @@ pub(crate) fn gets_the_new_defaults() {
 
     let writer = stage.writer();
     let mark = writer.good();
-    // Nobody reads the slot, so it has no copy.
+    // The slot has no consumer, so the standbys cannot copy it, and `apply` warns.
     stage.run(&["apply", "--yes"]).exits(11);
     let period = writer.since(mark);
     assert_eq!(stage.leader(), leader);

@@ -20,7 +20,7 @@ pub(crate) fn manual_slots_survive(stage: &mut Stage) {
     let create = "SELECT pg_create_logical_replication_slot('manual_logical', 'test_decoding'), pg_create_physical_replication_slot('manual_physical', true)";
     stage.sql_in("lab", leader, create).expect("two slots");
     let before = slots(stage, leader);
-    // No replica can copy a slot that nobody reads.
+    // The logical slot has no consumer, so the standbys cannot copy it, and both commands warn.
     stage.run(&["pause"]).exits(11);
     stage.root(leader, "systemctl restart patroni");
     until("Patroni", || (stage.run(&["resume"]).code == 11).then_some(()));
