@@ -155,10 +155,11 @@ class Marks(test_restore.ScratchCluster):
         report = json.loads(self.pgbackrest("--output=json", "info"))
         report[0]["backup"][-1]["error"] = True
         unreadable = [{"status": {"code": 99}}]
+        Path(self.site.data, "patroni.dynamic.json").write_text("{}")
         for shown in (report, unreadable):
-            with mock.patch.object(pgbackrest, "info", return_value=pgbackrest.parse_info(json.dumps(shown))):
+            with mock.patch.object(pgbackrest, "info", return_value=pgbackrest.parse_info(json.dumps(shown))) as info:
                 with mock.patch.object(pgbackrest, "accepting_corrupt_pages", side_effect=AssertionError):
-                    as_postgres(lambda: take.expire(self.site, Records(self.site, "place"), []))
+                    self.assertTrue(as_postgres(lambda: take.expire(self.site, Records(self.site, "place"), []) or info.called))
 
     def test_a_full_state_directory_does_not_prevent_the_earlier_files(self):
         mark = mark_store.Mark("1", 900, 2, OSAKA)

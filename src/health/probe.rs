@@ -68,7 +68,7 @@ pub struct Probe {
     /// Patroni's settings in the DCS.
     #[serde(default = "not_asked")]
     pub patroni_config: QueryResult<Http>,
-    /// Patroni's `GET /history`: the timelines that have ended. It is queried together with `postgresql`.
+    /// Patroni's `GET /history`: the timelines that have ended. It is queried together with `postgresql`, and if a replica does not stream.
     #[serde(default)]
     pub patroni_history: Option<QueryResult<Http>>,
     /// The state of the rewind or copy. Only a node that does not stream reports it.

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::fitness::{by_what_they_are, facts, facts_of_the_fit, one_system, unreadable};
 use super::observation::evaluate;
 use super::probe::{self, Depth};
+use super::release::OtherRelease;
 use super::surveys::ask_first;
 use super::{Events, Observation, ObserveError, RunContext, archive_mode, damage, detours, startup};
 use crate::cluster::{Cluster, Facts, NodeName, NodeRole, Standing};
@@ -96,7 +97,9 @@ pub(super) async fn verify_hosts(
     let (observation, _) =
         observe_hosts(context, fleet, &events, Depth::Messages, false, Unfit::Skipped, &PackageVersions::new()).await?;
     let mut findings = observation.findings(context);
-    super::release::accept_pending_changes(context, fleet, &observation, &mut findings).await;
+    if let Some(release) = &observation.other_release {
+        release.accept_files(&mut findings);
+    }
     // Only `verify` reports this: it is no fault of the running cluster, so it must not change the result of `apply`.
     findings.extend(component::pgbackrest::restore_space(&observation.cluster_state));
     let checks = by_what_they_are(context, &observation.hosts);
@@ -202,8 +205,14 @@ async fn observe_hosts(
     absent.extend(read_differing(fleet, events, &desired, &mut hosts).await?);
     damage::replace(context.cluster, &desired, &mut hosts);
     let health = if depth > Depth::Plan { evaluate(context, &desired, &probes, Scope::Everything) } else { Vec::new() };
-    drop(probes);
-    Ok((Observation::planned(context, hosts, desired, cluster_state, health, began), absent))
+    let mut observation = Observation::planned(context, hosts, desired, cluster_state, health, began);
+    if depth > Depth::Plan
+        && let Some(release) = Box::pin(OtherRelease::find(context, fleet, &observation)).await
+    {
+        release.accept_settings(context.cluster, &probes, Scope::Everything, &mut observation.health);
+        observation.other_release = Some(release);
+    }
+    Ok((observation, absent))
 }
 
 /// Keeps the parts of the target state that depend on what the cluster already has. `complete`: the facts of all hosts are known.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tokio::time::Instant;
 
+use super::release::OtherRelease;
 use super::{ObserveError, RunContext};
 use crate::cluster::{Cluster, ComponentName, Facts, NodeName};
 use crate::component::{Desired, Inputs};
@@ -33,6 +34,8 @@ pub struct Observation {
     pub detour: Option<IntermediateStage>,
     /// The configuration of that intermediate state.
     pub(crate) part: Option<Cluster>,
+    /// Set if the cluster is exactly as another release of quorate left it.
+    pub(super) other_release: Option<OtherRelease>,
     /// When the observation began.
     pub(crate) began: Instant,
 }
@@ -53,7 +56,19 @@ impl Observation {
             hosts: &hosts,
             cluster_state: &cluster_state,
         });
-        Self { hosts, desired, cluster_state, health, plan, command: Command::Apply, detour: None, part: None, began }
+        let command = Command::Apply;
+        Self {
+            hosts,
+            desired,
+            cluster_state,
+            health,
+            plan,
+            command,
+            detour: None,
+            part: None,
+            other_release: None,
+            began,
+        }
     }
 
     /// As [`Observation::permitted`], for the checks that need no host.
@@ -257,7 +272,13 @@ impl Observation {
 
     /// Evaluates new results of the health queries.
     pub(crate) fn evaluate(&self, context: &RunContext<'_>, probes: &Probes, scope: Scope) -> Vec<Finding> {
-        evaluate(context, &self.desired, probes, scope)
+        let mut findings = evaluate(context, &self.desired, probes, scope);
+        // A run that applies this release's configuration must wait for it.
+        let keeps_configuration = self.plan.nodes.is_empty() && self.plan.settings.changes.is_empty();
+        if let Some(release) = self.other_release.as_ref().filter(|_| keeps_configuration) {
+            release.accept_settings(context.cluster, probes, scope, &mut findings);
+        }
+        findings
     }
 
     /// Returns a host's state, if it could be asked.

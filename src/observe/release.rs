@@ -1,15 +1,14 @@
-//! Lets `verify` accept a cluster that is exactly as another release of quorate left it.
+//! Accepts a cluster that is exactly as another release of quorate left it, in `verify` and in the operations before the next `apply`.
 //!
 //! A release can change defaults and generated files. Such pending changes are no fault. They are accepted only if nothing else can
 //! explain them: the inventory and the secrets are those of the current generation, and the hosts still have what it applied.
 
 use serde_json::Value;
 
-use super::probe::{self, Depth};
 use super::{Observation, RunContext};
-use crate::cluster::{NodeName, SecretName, Secrets, sha256};
+use crate::cluster::{Cluster, NodeName, SecretName, Secrets, sha256};
 use crate::component::{DesiredNode, File, patroni};
-use crate::health::{ExpectedState, Finding, Level, Scope};
+use crate::health::{ExpectedState, Finding, Level, Probes, Scope};
 use crate::host::{Command, Fleet};
 use crate::message::msg;
 use crate::plan::{self, Applied, HostView, ObservedNode};
@@ -32,46 +31,67 @@ const FEATURES: [(&str, &str); 3] = [
     ("patroni.helpers", patroni::RUNTIME),
 ];
 
-/// Removes the warnings that only the change of release causes. Queries the hosts only if another release wrote the generation.
-pub(super) async fn accept_pending_changes(
-    context: &RunContext<'_>,
-    fleet: &Fleet,
-    observation: &Observation,
-    findings: &mut Vec<Finding>,
-) {
-    let Some(applied) = plan::applied(&observation.hosts) else { return };
-    let is_pending = findings.iter().any(|finding| finding.id == CONFIGURATION && finding.level == Level::Degraded);
-    let is_other_release = applied.build.as_deref() != Some(crate::host::build());
-    if !is_pending || !is_other_release || !is_untouched(context, fleet, observation, applied).await {
-        return;
-    }
-    let probes = probe::ask(context, fleet, Depth::Contents).await;
-    let hba = applied_hba(observation, applied);
-    let judged = verify::evaluate(
-        context.cluster,
-        ExpectedState { dcs: &applied.settings, hba: &hba },
-        &probes,
-        Scope::Everything,
-    );
-    let is_as_applied = |id: &str| {
-        COMPARED.iter().any(|(compared, witness)| {
-            *compared == id
-                && probes.values().all(Result::is_ok)
-                && judged.iter().any(|finding| finding.id == *witness)
-                && judged.iter().all(|finding| finding.id != id || finding.level == Level::Ok)
+/// The configuration that another release applied, and that has not changed since.
+pub(super) struct OtherRelease {
+    generation: u32,
+    dcs: Value,
+    hba: Vec<String>,
+    /// The findings about features that it did not install.
+    missing_features: Vec<&'static str>,
+}
+
+impl OtherRelease {
+    /// Returns it if only the change of release explains the plan. Queries the hosts only if another release wrote the generation.
+    pub(super) async fn find(context: &RunContext<'_>, fleet: &Fleet, observation: &Observation) -> Option<Self> {
+        let applied = plan::applied(&observation.hosts)?;
+        let is_other_release = applied.build.as_deref() != Some(crate::host::build());
+        if observation.plan.is_empty() || !is_other_release || !is_untouched(context, fleet, observation, applied).await
+        {
+            return None;
+        }
+        // Only the nodes with the feature's role have its file.
+        let is_installed = |file: &str| {
+            observation.states().filter_map(|node| node.applied.as_ref()).any(|own| own.sums.contains_key(file))
+        };
+        Some(Self {
+            generation: applied.generation,
+            dcs: applied.settings.clone(),
+            hba: applied_hba(observation, applied),
+            missing_features: FEATURES.iter().filter(|(_, file)| !is_installed(file)).map(|(id, _)| *id).collect(),
         })
-    };
-    // Only the nodes with the feature's role have its file.
-    let is_installed = |file: &str| {
-        observation.states().filter_map(|node| node.applied.as_ref()).any(|own| own.sums.contains_key(file))
-    };
-    let is_new = |id: &str| FEATURES.iter().any(|(feature, file)| *feature == id && !is_installed(file));
-    findings.retain(|finding| finding.level != Level::Degraded || !is_new(finding.id));
-    for finding in findings.iter_mut().filter(|finding| finding.level == Level::Degraded) {
-        if finding.id == CONFIGURATION || is_as_applied(finding.id) {
+    }
+
+    /// Removes the warnings about running settings that are as this configuration has them.
+    pub(super) fn accept_settings(
+        &self,
+        cluster: &Cluster,
+        probes: &Probes,
+        scope: Scope,
+        findings: &mut Vec<Finding>,
+    ) {
+        let judged = verify::evaluate(cluster, ExpectedState { dcs: &self.dcs, hba: &self.hba }, probes, scope);
+        let is_as_applied = |id: &str| {
+            COMPARED.iter().any(|(compared, witness)| {
+                *compared == id
+                    && probes.values().all(Result::is_ok)
+                    && judged.iter().any(|finding| finding.id == *witness)
+                    && judged.iter().all(|finding| finding.id != id || finding.level == Level::Ok)
+            })
+        };
+        findings.retain(|finding| finding.level != Level::Degraded || !self.missing_features.contains(&finding.id));
+        self.accept(findings, is_as_applied);
+    }
+
+    /// Removes the warning about the pending changes of files.
+    pub(super) fn accept_files(&self, findings: &mut [Finding]) {
+        self.accept(findings, |id| id == CONFIGURATION);
+    }
+
+    fn accept(&self, findings: &mut [Finding], is_explained: impl Fn(&str) -> bool) {
+        for finding in findings.iter_mut().filter(|one| one.level == Level::Degraded && is_explained(one.id)) {
             let text = msg!(
                 "unchanged since configuration generation {number}; `quorate plan` shows what this release of quorate would change",
-                number = applied.generation
+                number = self.generation
             );
             *finding = Finding::ok(finding.id, &finding.subject, text);
         }

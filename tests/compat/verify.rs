@@ -8,11 +8,12 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::pin::Pin;
 use std::time::SystemTime;
 
+use quorate::apply::operate;
 use quorate::cluster::{HbaRule, Secret, SecretName, sha256};
 use quorate::health::Level;
 use quorate::host::{Answer, Command, Fleet, Hold, Host, Output, Transport};
-use quorate::observe::{RunContext, verify};
-use quorate::plan::state_args;
+use quorate::observe::{Events, RunContext, verify};
+use quorate::plan::{Operation, state_args};
 
 use crate::fake::bench::{Bench, changed, set};
 use crate::fake::{Shared, World};
@@ -55,8 +56,8 @@ impl Transport for Earlier {
     }
 }
 
-/// Returns the ids of the warnings of `verify` for a cluster that `earlier` installed.
-fn warnings(now: &Bench, earlier: &Bench, world: &Shared, applied_code: i32) -> BTreeSet<&'static str> {
+/// Returns the hosts of a cluster that `earlier` installed with another release.
+fn hosts(earlier: &Bench, world: &Shared, applied_code: i32) -> Fleet {
     let desired = earlier.desired();
     let host = |host: &Host| {
         let items = state_args(&desired.nodes[&host.name], &quorate::component::DataFolders::new());
@@ -64,7 +65,12 @@ fn warnings(now: &Bench, earlier: &Bench, world: &Shared, applied_code: i32) -> 
         let text = format!("{}  -\n{question}", sha256(earlier.operator.inventory.as_bytes()));
         Host::new(host.name.clone(), Box::new(Earlier { host: host.clone(), applied: (applied_code, text) }))
     };
-    let fleet = Fleet::new(world.fleet().hosts().map(host));
+    Fleet::new(world.fleet().hosts().map(host))
+}
+
+/// Returns the ids of the warnings of `verify` for such a cluster.
+fn warnings(now: &Bench, earlier: &Bench, world: &Shared, applied_code: i32) -> BTreeSet<&'static str> {
+    let fleet = hosts(earlier, world, applied_code);
     let (Bench { cluster, secrets, templates, catalogue, store, operator, .. }, ignored) = (now, &BTreeSet::new());
     let context = RunContext { cluster, secrets, templates, catalogue, store, operator, ignored, bundle: None };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
@@ -103,6 +109,22 @@ fn only_the_changes_of_a_release_are_accepted() {
     assert_eq!(warnings(&Bench::new(), &earlier, &world, 0), BTreeSet::from(["patroni.settings"]));
     world.with(|world| world.machines.values_mut().for_each(|machine| drop(machine.links.pop_first())));
     assert!(warnings(&Bench::new(), &earlier, &world, 0).contains("host.configuration"));
+}
+
+#[test]
+fn an_operation_before_the_first_apply_has_no_warning() {
+    let mut earlier = changed(|cluster| cluster.durability = quorate::cluster::Durability::Sync);
+    earlier.dcs = earlier.fill();
+    let world = earlier.install();
+    let warnings = |applied_code| {
+        Bench::new().within(&world, async |context| {
+            let (mut fleet, (events, _received)) = (hosts(&earlier, &world, applied_code), Events::channel());
+            let run = operate(context, &mut fleet, &events, &Operation::Switchover(None), async |_| Ok(()));
+            Box::pin(run).await.unwrap().findings.iter().map(|finding| finding.id).collect::<Vec<_>>()
+        })
+    };
+    assert_eq!(warnings(0), [""; 0]);
+    assert_eq!(warnings(1), ["patroni.settings"], "a file was edited on the host");
 }
 
 #[test]

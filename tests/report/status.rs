@@ -231,6 +231,16 @@ fn far_behind() -> Lab {
     })
 }
 
+#[test]
+fn no_promotion_is_announced_for_replicas_that_missed_a_timeline() {
+    let can_be_promoted = |last_ended: u32| {
+        let history = json!({"ok": {"status": 200, "text": json!([[last_ended, 1, "promoted"]]).to_string()}});
+        let lab = gone(healthy(), LEADER).set(SYNC, "/patroni_history", history);
+        !format!("{:?}", look(&lab, &[LEADER])).contains("no replica is eligible")
+    };
+    assert_eq!([0, 99].map(can_be_promoted), [true, false]);
+}
+
 /// Somebody acts by it at night: what it says of the cluster holds, and its first step makes nothing worse.
 #[test]
 fn the_first_line_and_the_first_step_hold() {

@@ -171,6 +171,8 @@ class Probe:
         if not patroni.is_primary_or_streaming(status):
             rejoin: Rejoin = {"rewinding": patroni.is_rewinding()}
             self.results["rejoin"] = {"ok": rejoin}
+            # Patroni does not promote a replica that has missed a timeline.
+            self.record("patroni_history", lambda: client.get("/history"))
             if self.request["database"] and not rejoin["rewinding"] and (failure := patroni.rejoin_failure()):
                 self.results["rejoin"] = {"ok": {**rejoin, "failure": failure}}
         return status

@@ -38,7 +38,7 @@ pub(super) fn failures_left(cluster: &Cluster, answers: &Answers<'_>, state: &Cl
             && (own.works() || (!has_leader && is_running(own)))
             && (!synchronous || own.role != Role::Replica)
     });
-    let timeline = members.iter().filter_map(|(.., own)| own.timeline).max();
+    let timeline = members.iter().filter_map(|(.., own)| own.timeline).max().max(state.last_timeline.map(Into::into));
     let candidates = standbys.clone().filter(|(name, probe, own)| {
         let lacks_watchdog = probe.patroni.ok().is_some_and(|http| http.body.get("watchdog_failed").is_some());
         !lacks_watchdog

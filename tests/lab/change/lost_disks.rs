@@ -54,6 +54,9 @@ pub(crate) fn right_after_a_switchover(stage: &mut Stage) {
     until_true(stage, leader, "SELECT NOT pg_is_in_recovery()");
     destroy_later(stage, leader);
     // Patroni promotes no replica that has missed a timeline, although this one has no acknowledged commit.
+    until("status to expect no promotion", || {
+        stage.run(&["status"]).out.contains("no replica is eligible").then_some(())
+    });
     until("a failover", || {
         (stage.run(&["failover", former, "--yes", "--skip-unreachable", leader]).code == 0).then_some(())
     });

@@ -104,7 +104,7 @@ pub(crate) fn updates_to_patroni_5_and_back() {
     install(&mut stage, &released_binary());
     // The cluster can be operated before it is updated.
     stage.wait_until_healthy();
-    stage.run(&["switchover", "--to", stage.standbys()[1], "--yes"]).exits_with_any(&[0, 11]);
+    stage.run(&["switchover", "--to", stage.standbys()[1], "--yes"]).exits(0);
     let plan = stage.run(&["plan"]).exits(0).out;
     assert!(plan.contains("durability sync → quorum-strict") && plan.contains("changes to 5.0.0"), "{plan}");
     let writer = stage.writer();
