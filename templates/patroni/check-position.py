@@ -8,14 +8,18 @@ another standby may have its last commits. After the cancellation, Patroni holds
 
 from __future__ import annotations
 
-import http.client
 import json
 import os
+import socket
 import ssl
 import sys
+import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+
+# Each import lengthens the write outage of every promotion, so `typing` and `http.client` are not loaded.
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
 
 API_URL = "{{ api_url }}"
 CA_FILE = "/etc/patroni/tls/ca.pem"
@@ -24,16 +28,21 @@ TIMEOUT_SECONDS = 2
 BEHIND = 3
 
 
-def get(url: str) -> Any:
+def get(url: str, context: ssl.SSLContext) -> Any:
     """Returns an empty object if the member does not respond."""
     scheme, _, address, path = url.split("/", 3)
+    host, _, port = address.rpartition(":")
     try:
-        connection = http.client.HTTPConnection(address, timeout=TIMEOUT_SECONDS)
+        connection = socket.create_connection((host.strip("[]"), int(port)), TIMEOUT_SECONDS)
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if scheme == "https:":
-            connection = http.client.HTTPSConnection(address, timeout=TIMEOUT_SECONDS, context=ssl.create_default_context(cafile=CA_FILE))
-        connection.request("GET", f"/{path}")
-        return json.load(connection.getresponse())
-    except (OSError, ValueError, http.client.HTTPException):
+            connection = context.wrap_socket(connection, server_hostname=host.strip("[]"))
+        with connection, connection.makefile("rb") as response:
+            connection.sendall(f"GET /{path} HTTP/1.0\r\n\r\n".encode())
+            # Patroni writes the header and the body separately, and would wait 40 ms for a delayed acknowledgement.
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
+            return json.loads(response.read().partition(b"\r\n\r\n")[2])
+    except (OSError, ValueError):
         return {}
 
 
@@ -47,24 +56,37 @@ def is_ahead(other: Any, own: Any) -> bool:
 
 
 def main() -> int:
-    cluster = get(f"{API_URL}/cluster")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    # The session tickets of TLS 1.3 cause the same wait.
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    if os.path.exists(CA_FILE):
+        context.load_verify_locations(CA_FILE)
+    cluster = get(f"{API_URL}/cluster", context)
     # In maintenance mode, no election would follow.
     members = [] if cluster.get("pause") else cluster.get("members", [])
-    standbys = {member["name"]: member["api_url"] for member in members if member["role"] == "quorum_standby"}
-    with ThreadPoolExecutor() as threads:
-        others = dict(zip(standbys, threads.map(get, standbys.values())))
+    others: dict[str, Any] = {}
+
+    def query(member: Any) -> None:
+        others[member["name"]] = get(member["api_url"], context)
+
+    threads = [threading.Thread(target=query, args=[member]) for member in members if member["role"] == "quorum_standby"]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
     # In an orderly switchover, the last WAL may still be on its way.
     deadline = time.monotonic() + TIMEOUT_SECONDS
     own: Any = {}
-    while True:
-        own = get(f"{API_URL}/patroni") or own
+    while others:
+        own = get(f"{API_URL}/patroni", context) or own
         ahead = [name for name, other in others.items() if is_ahead(other, own)]
         if not ahead:
-            return 0
+            break
         if time.monotonic() > deadline:
             print(f"Canceling the promotion, because {', '.join(ahead)} has more WAL", flush=True)
             return BEHIND
         time.sleep(0.05)
+    return 0
 
 
 # `quorate verify` sets this variable to test whether the file can be executed.
