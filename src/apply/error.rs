@@ -90,7 +90,7 @@ pub enum ApplyError {
     Declined,
     /// The passwords of all internal roles would change without `--rotate-secrets`; nothing was changed.
     OtherSecrets,
-    /// The plan removes these kinds of protection from a protected cluster without `--remove-protection`; nothing was changed.
+    /// The plan removes these kinds of protection without `--remove-protection`; nothing was changed.
     RemovesProtection(Message),
     /// A signal stopped the run between two actions.
     Stopped(u8),
@@ -165,9 +165,7 @@ impl ToMessage for ApplyError {
             Self::OtherSecrets => {
                 unchanged(msg!("refusing to change the passwords of all of the cluster's internal roles at once"))
             }
-            Self::RemovesProtection(kinds) => unchanged(msg!(
-                "refusing to remove protection ({kinds}), because `protect: true` is set for this cluster"
-            )),
+            Self::RemovesProtection(kinds) => unchanged(msg!("refusing to remove protection ({kinds})")),
             Self::Stopped(_) => msg!("stopped by a signal; no action was left half done"),
             Self::RolledBack { action, place, cause } => because(
                 msg!("{action} failed and was rolled back ({place}); the remaining actions were not run"),
@@ -284,7 +282,9 @@ impl ApplyError {
             Self::Locked(error) => error.hint(),
             Self::Stale(_) => msg!("Run `quorate plan` to review the current plan, then apply that plan."),
             Self::NotApproved(_) => {
-                msg!("Review the changes with `quorate plan`, then approve them with `--yes` or `--max-impact CLASS`.")
+                msg!(
+                    "Review the changes with `quorate plan`, then approve them with `--yes`, and limit their impact with `--max-impact CLASS`."
+                )
             }
             Self::OtherSecrets => msg!(
                 "This is probably not the secrets file that the cluster was installed with. Use the original secrets file, or run `quorate secrets recover` if it is lost. To change the passwords intentionally, add `--rotate-secrets`."

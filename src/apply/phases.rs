@@ -48,12 +48,10 @@ async fn apply_stage(
     let context = &RunContext { cluster: part.as_ref().unwrap_or(context.cluster), ..*context };
     check_preconditions(context, fleet, &approved).await?;
     if approved.plan.is_empty() {
-        let was_protected = approved.situation(context).was_protected();
         let new = &context.operator.inventory;
         let former = applied(&approved.hosts).map(|applied| &applied.inventory).filter(|former| *former != new);
-        let is_edited = was_protected != context.cluster.protect
-            || former.is_some_and(|former| read_inventory(former) != read_inventory(new));
-        // An edit can remove protection without any action, such as the key `protect` itself.
+        let is_edited = former.is_some_and(|former| read_inventory(former) != read_inventory(new));
+        // An edit can remove protection without any action.
         if is_edited {
             approve(&approved).await?;
         }

@@ -187,7 +187,8 @@ pub(crate) async fn write_generation(run: &Run<'_>, run_id: &str) -> Result<u32,
             "roles": roles,
             "paths": Applied::paths_mark(paths),
             "extensions": desired.extensions,
-            "protect": run.context.cluster.protect,
+            crate::cluster::AccessModes::RECORD_KEY: desired.access.to_record(),
+            "disabled_roles": run.observation.situation(run.context).disabled_roles(),
         })
     };
     on_all(run.fleet, |host| {

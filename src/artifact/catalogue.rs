@@ -187,7 +187,7 @@ mod tests {
                 );
                 assert!(!input.file.contains('/') && !input.urls.is_empty(), "{place}");
                 assert!(
-                    input.urls.iter().all(|url| url.starts_with("https://") || url.starts_with("debian:")),
+                    input.urls.iter().all(|url| url.starts_with("https://") || url.starts_with("debian")),
                     "{place}"
                 );
             }

@@ -1,5 +1,6 @@
 # The catalogue of pinned downloads: component → version → file, addresses, sum, and where that sum is from.
 # Addresses: upstream's own first; `debian:` is a path below a Debian archive that serves the same bytes (artifacts.debian_archive).
+# `debian-security:` is a path below that address with `-security` appended.
 # A version is added by its whole record; tests/… hold that every sum is one.
 etcd-linux-amd64:
   "3.4.15":
@@ -141,6 +142,17 @@ haproxy:
       - "debian:pool/main/h/haproxy/haproxy_3.4.7.orig.tar.gz"
     sha256: "ccfd342f3724c2cd659574044d788f44e20b212467c6bd5edbbfc517a2775dca"
     source_of_sum: "Debian's signed index of sources; the same in Homebrew's formula"
+# Debian's security fixes. Its archives keep only the current revision, and its snapshots keep all. `WITH_PATCHES` names the revision.
+haproxy-patches:
+  "3.0.11":
+    file: "haproxy_3.0.11-1+deb13u6.debian.tar.xz"
+    urls:
+      - "https://snapshot.debian.org/file/4e0f66c239fe2af38ac0e8401bff3053e6fd0696"
+      - "debian-security:pool/updates/main/h/haproxy/haproxy_3.0.11-1+deb13u6.debian.tar.xz"
+      - "debian:pool/main/h/haproxy/haproxy_3.0.11-1+deb13u6.debian.tar.xz"
+      - "https://security.debian.org/debian-security/pool/updates/main/h/haproxy/haproxy_3.0.11-1+deb13u6.debian.tar.xz"
+    sha256: "1a0cc9211b1786cdc89743ff2b39a62c6494a8509511784dae69d8a1b3324314"
+    source_of_sum: "Debian's index of sources for trixie-security"
 keepalived:
   "2.2.2":
     file: "keepalived-2.2.2.tar.gz"

@@ -330,10 +330,13 @@ fn mismatch(input: &Input, from: &str, path: &Path, got: String) -> ArtifactErro
 /// The addresses to ask, in order.
 pub(super) fn addresses(input: &Input, artifacts: &Artifacts, hosts_archive: Option<&str>) -> Vec<String> {
     let mirror = artifacts.mirror.iter().map(|base| format!("{}/{}", base.trim_end_matches('/'), input.file));
-    let (debian, upstream): (Vec<_>, Vec<_>) = input.urls.iter().partition(|url| url.starts_with("debian:"));
+    let (debian, upstream): (Vec<_>, Vec<_>) = input.urls.iter().partition(|url| url.starts_with("debian"));
     let below = |base: Option<&str>| -> Vec<String> {
         let base = base.map(|base| base.trim_end_matches('/'));
-        debian.iter().filter_map(|url| Some(format!("{}/{}", base?, url.trim_start_matches("debian:")))).collect()
+        debian
+            .iter()
+            .filter_map(|url| Some(format!("{}{}", base?, url.strip_prefix("debian")?.replacen(':', "/", 1))))
+            .collect()
     };
     // An archive that the inventory names is near; upstream may be out of reach.
     let mut all: Vec<String> =

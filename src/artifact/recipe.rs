@@ -8,6 +8,9 @@ use crate::component::{self, Build, Program, Source};
 /// Precedes the version of OpenSSL at the end of a key.
 const OPENSSL: &str = "-openssl";
 
+/// Follows the version in the key of a build with a distribution's patches.
+pub(super) const PATCHED: &str = "+patched";
+
 /// How one program is made for one system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recipe {
@@ -40,14 +43,16 @@ impl Recipe {
             method: method.to_string(),
             known: String::new(),
         })?;
-        let build =
-            if program.has_exporter() { Build { script: &component::haproxy::EXPORTER_BUILD, ..build } } else { build };
+        let build = Build { script: component::haproxy::variant_script(program).unwrap_or(build.script), ..build };
         let (mut inputs, mut own) = (Vec::new(), Vec::new());
         match build.from {
             Source::Archive => inputs.push(catalogue.find(component.as_str(), version)?.clone()),
             Source::Release => inputs.push(catalogue.find(&format!("{component}-linux-{arch}"), version)?.clone()),
             Source::Modules => own.extend(catalogue.modules(version)?.iter().map(String::as_str)),
             Source::Requirements(to_build) => own.extend([catalogue.requirements(version)?, to_build]),
+        }
+        if program.has_patches() {
+            inputs.push(catalogue.find(&format!("{component}-patches"), version)?.clone());
         }
         // Static programs run on every Linux, and are the same bytes wherever they were made.
         let system = match build.from {
@@ -103,7 +108,8 @@ impl Recipe {
         }
         all.extend(program.interpreter.as_deref());
         let sum = sha256(all.as_bytes());
-        let key = format!("{system}/{}-{}-{}", program.component, program.version, sum.get(..12).unwrap_or_default());
+        let (sum, variant) = (sum.get(..12).unwrap_or_default(), if program.has_patches() { PATCHED } else { "" });
+        let key = format!("{system}/{}-{}{variant}-{sum}", program.component, program.version);
         Self { program: program.clone(), script, inputs, own_inputs, system, effort, key }
     }
 }

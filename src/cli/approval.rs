@@ -16,7 +16,7 @@ use super::skip::Skip;
 /// The limits of a run.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Limits {
-    /// Refuse a plan whose impact on clients is higher than this; `apply` and `rollback` run any other plan without confirmation, unless it replaces lost data
+    /// Refuse a plan whose impact on clients is higher than this; `apply` and `rollback` run any other plan without confirmation, unless it rejects clients or loses data
     #[arg(long, value_name = "CLASS", value_parser = PossibleValuesParser::new(Impact::WORDS))]
     max_impact: Option<String>,
     /// Continue even if this preflight check fails (can be repeated)
@@ -38,7 +38,7 @@ pub(crate) struct Approval {
     /// Allow all internal passwords of the cluster to change at once; without this option, such a change is refused because it suggests a wrong secrets file
     #[arg(long)]
     rotate_secrets: bool,
-    /// Allow a plan that disables or weakens backups, TLS, the firewall, durability or the standby site, although `protect: true` is set
+    /// Allow a plan that disables or weakens backups, TLS, the firewall, etcd authentication, durability or the standby site
     #[arg(long)]
     remove_protection: bool,
     /// After a successful run, delete old passwords and keys from the copies of earlier configurations that the hosts keep
@@ -101,8 +101,7 @@ impl Approval {
     }
 
     /// Approves or refuses a plan. At a terminal, every change needs a confirmation. Without one, an impact above `reload` needs an
-    /// option. A saved plan is already approved, except for the removal of protection. `--max-impact` approves no plan that hides a
-    /// loss of data.
+    /// option, and a risk needs `--yes`. A saved plan is already approved, except for the removal of protection.
     #[expect(clippy::result_large_err, reason = "an approval returns the error type of a run")]
     pub(crate) async fn ask(
         &self,
@@ -124,30 +123,41 @@ impl Approval {
         if Sensitive::is_every_password(&sensitive) && !self.rotate_secrets {
             return Err(ApplyError::OtherSecrets);
         }
-        let hint = plan.recovery_hint(cluster);
-        if self.yes || saved || (self.limits.ceiling().is_some() && hint.is_none()) || plan.is_empty() {
+        if self.yes || saved || plan.is_empty() {
+            return Ok(());
+        }
+        // The losses include every reduction of durability.
+        let is_allowed = |risk: &Sensitive| {
+            matches!(risk, Sensitive::Durability(_)) || (self.rotate_secrets && matches!(risk, Sensitive::Password(_)))
+        };
+        let risks: Vec<Message> =
+            sensitive.iter().filter(|risk| !is_allowed(risk)).map(ToMessage::to_message).collect();
+        if self.limits.ceiling().is_some() && risks.is_empty() {
             return Ok(());
         }
         let summary = Summary::of(&plan.actions);
-        // The losses include every reduction of durability.
-        let others = sensitive.iter().filter(|change| !matches!(change, Sensitive::Durability(_)));
-        let risks = explanation.losses.iter().map(|loss| loss.text.clone()).chain(others.map(ToMessage::to_message));
-        let questions: Vec<Message> =
-            [question(plan, summary)].into_iter().chain(risks.map(|change| msg!("{change}. Are you sure?"))).collect();
-        for question in questions {
-            match (context.confirm(&question).await, &hint) {
-                (Some(false), _) => return Err(ApplyError::Declined),
-                (None, Some(hint)) => {
+        if !context.can_ask() {
+            return match plan.recovery_hint(cluster) {
+                Some(hint) => {
                     let losses = plan.risks().filter(|risk| risk.hides_loss()).map(ToMessage::to_message);
-                    return Err(ApplyError::HidesLoss { losses: Message::clauses(losses), hint: hint.clone() });
+                    Err(ApplyError::HidesLoss { losses: Message::clauses(losses), hint })
                 }
-                (None, None) if summary.impact > Impact::Reload => {
-                    return Err(ApplyError::NotApproved(msg!(
-                        "a plan with impact `{impact}` requires confirmation, but no terminal is available",
-                        impact = summary.impact.to_string()
-                    )));
-                }
-                (Some(true) | None, _) => {}
+                None if !risks.is_empty() => Err(ApplyError::NotApproved(msg!(
+                    "this plan requires confirmation or `--yes`: {risks}",
+                    risks = Message::clauses(risks)
+                ))),
+                None if summary.impact > Impact::Reload => Err(ApplyError::NotApproved(msg!(
+                    "a plan with impact `{impact}` requires confirmation, but no terminal is available",
+                    impact = summary.impact.to_string()
+                ))),
+                None => Ok(()),
+            };
+        }
+        let risks = explanation.losses.iter().map(|loss| loss.text.clone()).chain(risks);
+        for question in [question(plan, summary)].into_iter().chain(risks.map(|change| msg!("{change}. Are you sure?")))
+        {
+            if context.confirm(&question).await != Some(true) {
+                return Err(ApplyError::Declined);
             }
         }
         Ok(())

@@ -75,10 +75,15 @@ impl Context {
         self.node_with_role(name, NodeRole::Database)
     }
 
-    /// Returns the built-in templates with the overrides of `--templates`.
-    pub(crate) fn templates(&self) -> Result<Templates, Failure> {
+    /// Returns the directory of the template overrides.
+    pub(crate) fn template_directory<'a>(&'a self, cluster: &'a Cluster) -> Option<&'a Path> {
+        self.templates.as_deref().or(cluster.templates.as_deref())
+    }
+
+    /// Returns the built-in templates with their overrides.
+    pub(crate) fn templates(&self, cluster: &Cluster) -> Result<Templates, Failure> {
         let mut overrides = BTreeMap::new();
-        if let Some(directory) = &self.templates {
+        if let Some(directory) = self.template_directory(cluster) {
             read_directory(directory, directory, &mut overrides)?;
         }
         for name in Templates::RETIRED.into_iter().filter(|name| overrides.contains_key(*name)) {
@@ -87,10 +92,9 @@ impl Context {
             ));
         }
         let version = patroni::API_TIMEOUTS_SINCE;
-        let selects_older_patroni =
-            || self.cluster().is_ok_and(|cluster| cluster.patroni.version.is_some_and(|own| own < version));
+        let selects_older_patroni = cluster.patroni.version.is_some_and(|own| own < version);
         for name in ["patroni/api-guard", "patroni/quorate-api-guard.service"] {
-            if overrides.contains_key(name) && !selects_older_patroni() {
+            if overrides.contains_key(name) && !selects_older_patroni {
                 self.warning(msg!(
                     "the custom template {name} is ignored with Patroni {version} and later, where `restapi.request_timeout` and `restapi.handshake_timeout` replace the API guard"
                 ));
@@ -125,7 +129,9 @@ fn read_directory(root: &Path, directory: &Path, into: &mut BTreeMap<String, Str
     let failed = |error: std::io::Error| {
         Failure::usage(
             msg!("could not read the templates in {directory}: {error}", directory = directory.display()),
-            msg!("Pass a directory that contains only text files to `--templates`."),
+            msg!(
+                "The key `templates` and the option `--templates` must name a directory that contains only text files."
+            ),
         )
     };
     for entry in std::fs::read_dir(directory).map_err(failed)? {

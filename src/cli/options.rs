@@ -19,7 +19,7 @@ pub(super) struct Global {
     /// Read the inventory from this file
     #[arg(short, long, global = true, env = VARIABLE, default_value = INVENTORY, value_name = "FILE")]
     pub(super) inventory: PathBuf,
-    /// Override built-in templates with the files of the same name in this directory
+    /// Override built-in templates with the files of the same name in this directory, instead of the one in the inventory key `templates`
     #[arg(long, global = true, value_name = "DIR")]
     pub(super) templates: Option<PathBuf>,
     /// Control when to use color

@@ -50,8 +50,7 @@ pub(crate) fn show(context: &Context, input: &RunInput, observation: &Observatio
         if !bad.is_empty() {
             output::note(report::table(&bad, false, context.err).trim_end());
         }
-        let changes_key = input.cluster.protect != observation.situation(&input.run_context()).was_protected();
-        if !plan.is_empty() || changes_key || !explanation.losses.is_empty() {
+        if !plan.is_empty() || !explanation.losses.is_empty() {
             output::print(&report::plan(&input.run_context(), observation, &explanation, context.out));
         } else if has_manual {
             context.remark(msg!("the plan has no actions: `quorate apply` does not clear the state above"));

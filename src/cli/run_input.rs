@@ -82,7 +82,7 @@ impl RunInput {
     ) -> Result<Self, Failure> {
         Ok(Self {
             secrets,
-            templates: context.templates()?,
+            templates: context.templates(&cluster)?,
             catalogue: catalogue(&cluster)?,
             store: store()?,
             operator: Operator { file: context.inventory_path(), ..operator(command, text) },

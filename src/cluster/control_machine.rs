@@ -19,6 +19,7 @@ impl Cluster {
             role.password = sources.get(&role.name).map_or(SecretSource::SecretsFile, |source| (*source).clone());
         }
         self.artifacts = own.artifacts.clone();
+        self.templates.clone_from(&own.templates);
         if self.site.is_some() && own.site.is_some() {
             self.site.clone_from(&own.site);
         }

@@ -137,6 +137,8 @@ pub struct Facts {
     pub firewalld: Option<Version>,
     /// Whether ufw is on.
     pub ufw: bool,
+    /// The modes that the cluster runs with, or those of a new cluster. They are the same on all hosts.
+    pub access: super::AccessModes,
     /// Whether `SELinux` judges, or would (enforcing or permissive).
     pub selinux: bool,
     /// Whether `quorate extract` has held the replay of this delayed replica.

@@ -4,6 +4,7 @@
 //! rules that need two values to judge live in `inventory::rules`. What only a host can tell (its memory, the interface
 //! that carries the VIP) is [`Facts`]; what nobody may read is [`Secret`].
 
+mod access;
 mod address;
 mod archiving;
 mod artifacts;
@@ -45,6 +46,7 @@ mod timings;
 mod version;
 mod vocabulary;
 
+pub use access::AccessModes;
 pub use address::{InvalidNetwork, Network, full_prefix};
 pub use archiving::DefaultArchiveMode;
 pub use artifacts::{Artifacts, Pin, PinKind, Pinned, PinnedFile, Via};

@@ -53,7 +53,7 @@ words! {
 pub enum TlsOrigin {
     /// The inventory sets `tls`.
     Inventory,
-    /// The inventory does not set `tls`.
+    /// The inventory does not set `tls`. The value is `allow`, and [`super::Cluster::access_modes`] says whether it means `require`.
     Default,
     /// The inventory does not set `tls`, and there is no `certificates` secret. Releases without TLS wrote such files, so TLS is
     /// off. This is valid only for a cluster that already runs without TLS.
@@ -74,8 +74,8 @@ pub enum Renewal {
 /// Who reaches the nodes' own ports: those of etcd, Patroni and PostgreSQL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Firewall {
-    /// What quorate does about it.
-    pub mode: FirewallMode,
+    /// The mode, if the inventory sets it. [`super::Cluster::access_modes`] has the one in effect.
+    pub mode: Option<FirewallMode>,
     /// Who does besides the nodes: addresses, or networks with their prefix length.
     pub allow_from: Vec<String>,
 }

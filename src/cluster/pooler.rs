@@ -26,6 +26,8 @@ pub struct Pgbouncer {
     pub enabled: bool,
     /// The mode of each database that has none of its own.
     pub mode: PoolMode,
+    /// Whether the session state is reset after each transaction.
+    pub reset: bool,
     /// The port that routes to the leader.
     pub primary_port: u16,
     /// The port that routes to the replicas.

@@ -36,6 +36,8 @@ pub struct Postgresql {
     pub locale_provider: Option<LocaleProvider>,
     /// Roles to create.
     pub roles: Vec<Role>,
+    /// Roles that keep their login when they leave `roles`.
+    pub unmanaged_roles: Vec<ObjectName>,
     /// Databases to create.
     pub databases: Vec<Database>,
     /// Extensions to install on every database node, besides those that the databases list.
@@ -195,7 +197,7 @@ pub struct Database {
     pub locale_provider: Option<LocaleProvider>,
     /// The role that owns it.
     pub owner: ObjectName,
-    /// The roles that are granted CONNECT, besides the owner. Without the key, no privilege is granted.
+    /// The roles that may connect, besides the owner and the roles in `grants`. Without the key, every role may.
     pub connect: Option<Vec<ObjectName>>,
     /// The roles that can read or write its tables.
     pub grants: Vec<super::Grant>,

@@ -27,8 +27,8 @@ pub struct Cluster {
     pub site: Option<super::Site>,
     /// The server that the cluster is copied from, during a migration.
     pub migrate: Option<super::Migration>,
-    /// Whether a plan that removes protection needs `--remove-protection`.
-    pub protect: bool,
+    /// The directory with the overrides of the built-in templates.
+    pub templates: Option<PathBuf>,
     /// What a commit waits for.
     pub durability: Durability,
     /// Whether the inventory leaves that to [`Self::default_durability`].

@@ -54,6 +54,7 @@ pub fn assumed_facts(cluster: &Cluster) -> AssumedFacts {
         prefix: cluster.vip().and_then(|vip| vip.prefix).unwrap_or_else(|| usual_prefix(cluster)),
         firewalld: None,
         ufw: false,
+        access: crate::cluster::AccessModes::NEW,
         selinux: false,
         holds_replay: false,
         standing: crate::cluster::Standing::default(),

@@ -16,6 +16,8 @@ pub struct Desired {
     pub dcs: serde_json::Value,
     /// The lines of `pg_hba.conf`, which each Patroni's file has.
     pub hba: Vec<String>,
+    /// The modes of `tls` and `firewall` that the files are rendered for.
+    pub access: crate::cluster::AccessModes,
     /// The SQL that creates or repairs each role and database, by [`Object::key`](super::postgresql::Object::key). It holds passwords.
     pub roles: BTreeMap<String, Content>,
     /// The extensions that every database node has, sorted by name.
@@ -179,6 +181,11 @@ impl Program {
     /// Returns whether this is the build of HAProxy with its Prometheus exporter.
     pub fn has_exporter(&self) -> bool {
         self.root.ends_with(super::parts::WITH_EXPORTER)
+    }
+
+    /// Returns whether this is the build of HAProxy with Debian's patches.
+    pub fn has_patches(&self) -> bool {
+        self.root.contains(super::parts::WITH_PATCHES)
     }
 }
 

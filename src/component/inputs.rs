@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use super::templates::TemplateError;
 use super::{DataFolders, parts};
 use crate::cluster::{
-    Cluster, ComponentName, Daemon, Facts, InstallMethod, Interface, Node, NodeName, PackageSource, SecretName,
-    Secrets, Version,
+    AccessModes, Cluster, ComponentName, Daemon, Facts, InstallMethod, Interface, Node, NodeName, PackageSource,
+    SecretName, Secrets, Version,
 };
 use crate::message::{Message, ToMessage, impl_error, msg};
 use crate::platform::{self, Platform, UnsupportedOs};
@@ -20,6 +20,13 @@ pub struct Inputs<'a> {
     pub facts: &'a BTreeMap<NodeName, Facts>,
     /// The values of the secrets.
     pub secrets: &'a Secrets,
+}
+
+impl Inputs<'_> {
+    /// Returns the modes of `tls` and `firewall` that are in effect.
+    pub fn access(&self) -> AccessModes {
+        self.cluster.access_modes(self.facts.values().next().map_or(AccessModes::NEW, |facts| facts.access))
+    }
 }
 
 /// Why the files of a cluster can't be made.

@@ -94,7 +94,8 @@ pub fn desired(inputs: &Inputs, templates: &Templates) -> Result<Desired, Render
         parts::merge(&mut whole, base::desired(&node, templates)?);
         nodes.insert(node.node.name.clone(), whole);
     }
-    let hba = postgresql::hba(inputs.cluster);
+    let access = inputs.access();
+    let hba = postgresql::hba(inputs.cluster, access.tls);
     let extensions = postgresql::managed_extensions(*inputs)?;
-    Ok(Desired { nodes, dcs: patroni::dcs(*inputs)?, hba, roles: postgresql::roles(*inputs)?, extensions })
+    Ok(Desired { nodes, dcs: patroni::dcs(*inputs)?, hba, access, roles: postgresql::roles(*inputs)?, extensions })
 }

@@ -133,16 +133,30 @@ pub fn program_root(component: ComponentName, version: Version) -> String {
 /// The end of the directory of a build with HAProxy's exporter. It lies beside the plain build, which old bundles contain.
 pub(super) const WITH_EXPORTER: &str = "+exporter";
 
+/// Follows the version in the directory of a build with Debian's patches. It names the revision in the catalogue.
+pub(super) const WITH_PATCHES: &str = "+deb13u6";
+
+/// Returns whether a daemon is built with Debian's patches. A version in the inventory, or a pinned source, means upstream's release.
+pub(super) fn has_patches(node: &NodeInputs, daemon: Daemon) -> bool {
+    let cluster = node.inputs.cluster;
+    daemon == Daemon::Haproxy
+        && node.method(daemon) == InstallMethod::Source
+        && cluster.haproxy.version.is_none()
+        && !cluster.artifacts.pins.iter().any(|pin| pin.component == daemon && pin.version == node.version(daemon))
+}
+
 /// Returns the directory of a daemon on a node.
 pub(super) fn daemon_root(node: &NodeInputs, daemon: Daemon) -> String {
     let has_exporter = daemon == Daemon::Haproxy && node.inputs.cluster.has_haproxy_exporter();
-    program_root(daemon.component(), node.version(daemon)) + if has_exporter { WITH_EXPORTER } else { "" }
+    program_root(daemon.component(), node.version(daemon))
+        + if has_patches(node, daemon) { WITH_PATCHES } else { "" }
+        + if has_exporter { WITH_EXPORTER } else { "" }
 }
 
 /// Returns the version of a program in such a folder, such as `/opt/quorate/etcd-3.6.16/bin/etcd`.
 pub fn program_version(component: ComponentName, program: &str) -> Option<Version> {
     let (name, _) = program.strip_prefix("/opt/quorate/")?.split_once('/')?;
-    Version::parse(name.trim_end_matches(WITH_EXPORTER).strip_prefix(component.as_str())?.strip_prefix('-')?).ok()
+    Version::parse(name.split('+').next()?.strip_prefix(component.as_str())?.strip_prefix('-')?).ok()
 }
 
 /// A program under `/opt/quorate` with links to its executables in `/usr/local`; none if a package brings it.

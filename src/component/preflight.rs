@@ -17,6 +17,8 @@ pub struct PreflightHost<'a> {
     pub node: &'a Node,
     /// What it is.
     pub survey: &'a Survey,
+    /// The firewall mode that is in effect.
+    pub firewall: crate::cluster::FirewallMode,
     /// Patroni's settings as they shall be, if they could be worked out.
     pub settings: Option<&'a Value>,
     /// Whether a node of this cluster holds the VIP: what is heard of it on the network is then the cluster's own.

@@ -93,7 +93,11 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
         network: asked.network.then(|| NetworkTests {
             vip_port: cluster.vip_of(node).map(|_| cluster.port(Endpoint::Primary)),
             etcd_peers: peers.map(|other| cluster.address(Endpoint::EtcdPeer, other)).collect(),
-            firewall_rules: (cluster.firewall.mode == FirewallMode::Close).then(|| nftables::TABLE.to_owned()),
+            firewall_rules: cluster
+                .firewall
+                .mode
+                .is_none_or(|mode| mode == FirewallMode::Close)
+                .then(|| nftables::TABLE.to_owned()),
         }),
         certificates: if checks_certificates { certificates(cluster, node) } else { BTreeMap::new() },
         client: checks::client::query(cluster, node, asked),

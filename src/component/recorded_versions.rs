@@ -31,6 +31,10 @@ pub fn ask_for_versions(cluster: &mut Cluster, then: &str, now: &str) -> Vec<Mes
     let mut stays = Vec::new();
     for daemon in Daemon::ALL {
         let Some(former) = version(&then, daemon).filter(|_| cluster.asked(daemon).1.is_none()) else { continue };
+        // A version in the inventory would select the build without security fixes.
+        if daemon == Daemon::Haproxy && former == crate::platform::HAPROXY {
+            continue;
+        }
         let method = cluster.asked(daemon).0.unwrap_or(InstallMethod::Source);
         let way_back = version(&now, daemon)
             .filter(|now| daemon == Daemon::Etcd && etcd::intermediate_release(method, *now, former).is_none())

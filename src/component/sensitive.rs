@@ -23,6 +23,15 @@ pub enum Sensitive {
     Password(&'static str),
     /// Clients must log in with another password: the role.
     Login(String),
+    /// These roles have left the inventory, and lose their login.
+    RemovedRoles(Vec<String>),
+    /// `connect` starts to restrict a database.
+    Connect {
+        /// The database.
+        database: String,
+        /// The roles that lose access to it.
+        roles: Vec<String>,
+    },
     /// A database of the last generation no longer exists, and is created empty.
     DroppedDatabase(String),
     /// An extension of the last generation no longer exists, and is created with empty tables.
@@ -65,6 +74,15 @@ impl ToMessage for Sensitive {
             Self::Password(role) => msg!("the password of the cluster's internal role `{role}` changes"),
             Self::Login(role) => {
                 msg!("new connections as `{role}` need the new password; the old password stops working at once")
+            }
+            Self::RemovedRoles(roles) => {
+                msg!(
+                    "these roles can no longer log in, and their sessions are terminated: {roles}",
+                    roles = roles.join(", ")
+                )
+            }
+            Self::Connect { database, roles } => {
+                msg!("these roles can no longer connect to database {database}: {roles}", roles = roles.join(", "))
             }
             Self::DroppedDatabase(name) => {
                 msg!("database {name} no longer exists, and would be replaced by an empty one")

@@ -38,6 +38,11 @@ pub trait Rollout: Sync {
         Vec::new()
     }
 
+    /// Returns the rule for replacing the program at the path `running`, if a reload is enough for that.
+    fn version_reload(&self, _running: &str, _wanted: &super::Program) -> Option<&'static super::rules::Rule> {
+        None
+    }
+
     /// Returns the node to change last: the leader, or the node that holds the VIP.
     fn changed_last<'a>(&self, _cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
         None

@@ -268,6 +268,10 @@ impl Existing {
             } else {
                 &mut kept
             };
+            // In an inventory, `all` does not admit the superuser over the network.
+            if rule.implies_superuser() && rule.roles().contains(&Name::All) && !is_unreachable && !is_replication {
+                rule.user = format!("{},{SUPERUSER}", rule.user);
+            }
             if !list.contains(&rule.to_string()) {
                 list.push(rule.to_string());
             }

@@ -44,6 +44,8 @@ pub struct Database {
     pub closed_to_owner: BTreeSet<String>,
     /// The databases that were asked for and do not grant CONNECT to PUBLIC, each with the roles that have the privilege.
     pub restricted: BTreeMap<String, BTreeSet<String>>,
+    /// The databases that have `connect` and still grant CONNECT to PUBLIC, each with the roles that have no other grant.
+    pub public: BTreeMap<String, Vec<String>>,
     /// The databases that an interrupted `DROP DATABASE` left invalid.
     pub invalid: BTreeSet<String>,
     /// The prepared transactions, if there are any.
@@ -164,6 +166,7 @@ impl Database {
                 "closed" => _ = database.closed.insert(field()),
                 "closed_to_owner" => _ = database.closed_to_owner.insert(field()),
                 "restricted" => _ = database.restricted.insert(field(), serde_json::from_str(&field())?),
+                "public" => _ = database.public.insert(field(), serde_json::from_str(&field())?),
                 "invalid" => _ = database.invalid.insert(field()),
                 "prepared" => {
                     let mut number = || field().parse().unwrap_or(0);

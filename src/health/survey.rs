@@ -297,6 +297,7 @@ impl Survey {
             prefix: prefix.unwrap_or(found.1),
             firewalld: self.firewall.version(),
             ufw: self.firewall.ufw,
+            access: crate::cluster::AccessModes::NEW,
             selinux: self.selinux,
             holds_replay: self.holds_replay,
             standing: self.standing.clone(),

@@ -17,7 +17,7 @@ use crate::existing::{Existing, ExistingHost, NO_LAG_LIMIT, Target, is_confident
 
 /// The top-level keys in the order of the file.
 const ORDER: &str =
-    "cluster protect nodes vip balancer ssh tls durability timings etcd patroni haproxy keepalived postgresql";
+    "cluster nodes vip balancer ssh tls firewall durability timings etcd patroni haproxy keepalived postgresql";
 
 /// What the user has chosen, since the hosts cannot tell it.
 pub struct AdoptionChoices {
@@ -208,8 +208,8 @@ impl Draft {
 fn draft(existing: &Existing, choices: &AdoptionChoices) -> Draft {
     let mut draft = Draft::default();
     draft.require(None, "cluster", &scalar(existing.patroni.as_ref().map_or(&choices.name, |patroni| &patroni.scope)));
-    draft.require(None, "protect", "true");
     draft.require(None, "tls", "off");
+    draft.require(None, "firewall", "manage");
     let (key, value) = match (existing.vip(), &choices.entry) {
         (Some((address, _)), _) => ("vip.address", address.to_string()),
         (None, EntryAddress::Vip(vip)) => ("vip.address", vip.name.clone().unwrap_or_else(|| vip.address.to_string())),

@@ -5,14 +5,14 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::rc::Rc;
 
-use super::schema::{Host, INVENTORY, field};
+use super::schema::Host;
 use super::tree::Span;
 use super::value::{Data, NoBackups, NoVip, Take, Value, get, list, read, text};
 use crate::cluster::settings::{Haproxy, Keepalived};
 use crate::cluster::{
     Artifacts, Cluster, ClusterName, DefaultArchiveMode, Durability, EntryAddress, Firewall, Migration, Node, NodeName,
     NodeRole, OwnRoles, Pgbouncer, Pin, PinKind, Pinned, PinnedFile, Preset, Renewal, SecretName, SecretSource, Tags,
-    Timings, TlsOrigin, Vip, WithoutBackups,
+    Timings, Tls, TlsOrigin, Vip, WithoutBackups,
 };
 
 /// The default of `haproxy.health_port` in a cluster without a VIP.
@@ -54,10 +54,10 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         entry,
         site: read(root, "site")?,
         migrate: migration(root),
-        protect: field(root, INVENTORY, "protect")?,
+        templates: read(root, "templates"),
         durability: Durability::Sync,
         has_default_durability: durability.is_none(),
-        tls: field(root, INVENTORY, "tls")?,
+        tls: read(root, "tls").unwrap_or(Tls::Allow),
         tls_origin: if get(root, "tls").is_some() { TlsOrigin::Inventory } else { TlsOrigin::Default },
         server_certificate: None,
         tls_turns: false,

@@ -5,8 +5,8 @@ const EQUAL: &str = "cluster tls pgbouncer.enabled patroni.port backup.repositor
     postgresql.{version,port,locale,roles,databases,tablespaces,extensions,slots}";
 
 /// These affect the shared database or repository, so a difference is a warning.
-const SHARED: &str = "backup.{keep,archive_queue_max} monitoring.postgres_exporter \
-    postgresql.{packages,md5_passwords,encoding,locale_provider} secrets.{superuser,replication,rewind,probe,backup_passphrase} \
+const SHARED: &str = "templates backup.{keep,archive_queue_max} monitoring.postgres_exporter \
+    postgresql.{packages,md5_passwords,unmanaged_roles,encoding,locale_provider} secrets.{superuser,replication,rewind,probe,backup_passphrase} \
     postgresql.parameters.{shared_preload_libraries,max_replication_slots,track_commit_timestamp,password_encryption} \
     postgresql.parameters.{wal_log_hints,full_page_writes,cron.database_name}";
 
@@ -15,7 +15,7 @@ const OWN: &str = "format nodes vip balancer protect durability server_certifica
     site migrate artifacts monitoring.{allow_from,etcd_port,haproxy_port,haproxy_exporter,postgres_exporter_port} \
     postgresql.{repository,data_dir,wal_dir,parameters,hba} \
     patroni.{install,version,namespace,maximum_lag_on_failover,copy_rate,failsafe_mode,synchronous_node_count,watchdog,unit} \
-    pgbouncer.{mode,primary_port,replica_port,pool_size,max_clients,query_wait_timeout,databases,unit} \
+    pgbouncer.{mode,reset,primary_port,replica_port,pool_size,max_clients,query_wait_timeout,databases,unit} \
     backup.{read_only,at,host_key,processes,archive_processes,restore_processes,archive_wait,rehearse_every,replica_source,s3} \
     secrets.{edit,restapi,haproxy_stats,backup_login,backup_key,sudo_password}";
 

@@ -5,10 +5,6 @@
 # The cluster name, used as Patroni's scope and etcd's token. It cannot be changed after installation.
 cluster: {cluster}
 
-# Refuse a plan that disables or weakens backups, TLS, the firewall or synchronous replication,
-# unless `apply` is run with --remove-protection.
-protect: true
-
 # A cluster needs three or five etcd voters, two to nine database nodes and at least one proxy.
 # A node runs the services in its `roles` list, or all services if it has no such list.
 nodes:

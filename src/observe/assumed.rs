@@ -32,14 +32,19 @@ impl<'a> AssumedCluster<'a> {
         os: Option<&'a Os>,
     ) -> Result<Self, ObserveError> {
         let mut hosts = Hosts::new();
-        let desired = wanted(&RunContext { cluster, ..*context }, assumed_facts(cluster, os).facts, &mut hosts)?;
+        let mut facts = assumed_facts(cluster, os).facts;
+        // A change from these modes has the larger effect on clients.
+        for facts in facts.values_mut() {
+            facts.access = crate::cluster::AccessModes::UNRECORDED;
+        }
+        let desired = wanted(&RunContext { cluster, ..*context }, facts, &mut hosts)?;
         let applied = Applied {
             generation: 1,
             settings: desired.dcs.clone(),
             roles: desired.roles.iter().map(|(name, sql)| (name.clone(), role_mark("", sql.expose()))).collect(),
             extensions: desired.extensions.clone(),
             inventory: text.to_owned(),
-            protect: cluster.protect,
+            access: Some(desired.access),
             ..Applied::default()
         };
         Ok(Self { cluster, os, desired, hosts, applied })
@@ -74,6 +79,7 @@ impl<'a> AssumedCluster<'a> {
         let (mut hosts, mut facts) = (Hosts::new(), assumed_facts(context.cluster, self.os).facts);
         for facts in facts.values_mut() {
             facts.postgresql.of_cluster = Some(self.major());
+            facts.access = self.desired.access;
         }
         let mut desired = wanted(context, facts, &mut hosts)?;
         for (node, wanted) in

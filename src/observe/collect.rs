@@ -121,7 +121,7 @@ pub(super) async fn verify_hosts(
     // Not for the gates of a run, nor for its end: an old version that was asked for is no reason to hold a change up.
     findings.extend(plan::bad_versions_running(context.cluster, &observation.hosts, &observation.cluster_state));
     findings.extend(plan::unmaintained_server(context.cluster, &observation.hosts));
-    findings.extend(plan::unprotected_haproxy(&observation.desired));
+    findings.extend(component::haproxy::missing_workaround(&observation.desired));
     Ok((observation, findings))
 }
 
@@ -144,8 +144,9 @@ async fn inspect(
     unfit: Unfit,
     offered: &PackageVersions,
 ) -> Result<Inspection, ObserveError> {
-    let (mut hosts, answers, mut absent) =
-        events.step("", msg!("collecting system information from all hosts"), ask_first(context, fleet)).await?;
+    let surveys = events.step("", msg!("collecting system information from all hosts"), ask_first(context, fleet));
+    let (surveys, access) = tokio::join!(surveys, Box::pin(super::access::current(context.cluster, fleet)));
+    let (mut hosts, answers, mut absent) = surveys?;
     let mut facts = match unfit {
         Unfit::Refused => {
             let facts = facts(context, &hosts, &answers)?;
@@ -156,6 +157,7 @@ async fn inspect(
     };
     for (name, facts) in &mut facts {
         facts.packages.extend(offered.get(name).into_iter().flatten());
+        facts.access = access;
     }
     let complete = facts.len() == context.cluster.nodes.len();
     let mut desired = wanted(context, facts, &mut hosts)?;

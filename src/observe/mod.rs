@@ -4,6 +4,7 @@
 //! follows; [`verify`] judges the same look, [`removal_view()`] asks what `destroy` would take away, and [`survey`] what one
 //! host is; [`Watch`] asks again and again. What a run waits for between two changes is asked here too (`probe`).
 
+mod access;
 mod admission;
 mod archive_mode;
 mod assumed;

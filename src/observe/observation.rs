@@ -81,6 +81,7 @@ impl Observation {
     /// # Errors
     /// [`ObserveError::Refused`] with all that forbids it.
     pub fn permitted(&self, context: &RunContext<'_>) -> Result<(), ObserveError> {
+        super::tls::check_omitted_key(context.cluster, &self.hosts)?;
         self.refuse_with_way_out(context, self.preflight(context))
     }
 

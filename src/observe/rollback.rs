@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use super::access;
 use super::collect::all_or_error;
 use super::error::ObserveError;
 use super::history::{JOURNAL_LINES, kept, parse_generations, parse_journals};
-use crate::cluster::{Cluster, Daemon, NodeName, exit};
+use crate::cluster::{AccessModes, Cluster, Daemon, NodeName, TlsOrigin, exit};
 use crate::component;
 use crate::host::{Fleet, Output, PastRun, generations, journal, last_change, runs};
 use crate::message::{Message, ToMessage, impl_error, msg};
@@ -21,6 +22,8 @@ pub struct RollbackTarget {
     record: String,
     /// The record of the current generation.
     current_record: String,
+    /// The modes of `tls` and `firewall` in the current generation.
+    current_access: AccessModes,
 }
 
 impl RollbackTarget {
@@ -73,16 +76,23 @@ impl RollbackTarget {
             inventory: inventory.ok_or(RollbackError::HostsDisagree(number))?,
             record,
             current_record: newest.record.clone(),
+            current_access: access::of_generation(&newest.record, &newest.inventory),
         })
     }
 
-    /// Sets the software versions of this generation in `earlier`, its parsed inventory. Returns a note for each version that stays.
+    /// Sets the access modes and the software versions of this generation in `earlier`, its parsed inventory. Returns a note for each version that stays.
     pub fn prepare(&self, current: &Cluster, earlier: &mut Cluster) -> Result<Vec<Message>, RollbackError> {
         let nodes = |cluster: &Cluster| -> BTreeSet<_> {
             cluster.nodes.iter().map(|node| (node.name.clone(), node.address)).collect()
         };
         if nodes(current) != nodes(earlier) || current.name != earlier.name {
             return Err(RollbackError::OtherNodes(self.number));
+        }
+        // An omitted key would keep the current mode.
+        let modes = access::of_generation(&self.record, &self.inventory);
+        earlier.firewall.mode = Some(modes.firewall);
+        if modes.tls != self.current_access.tls {
+            (earlier.tls, earlier.tls_origin) = (modes.tls, TlsOrigin::Inventory);
         }
         Ok(component::ask_for_versions(earlier, &self.record, &self.current_record))
     }

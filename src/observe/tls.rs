@@ -1,4 +1,4 @@
-//! Checks that a missing `certificates` secret belongs to a cluster that already runs without TLS.
+//! Keeps an omitted key or a missing secret from turning TLS on or off.
 
 use super::ObserveError;
 use crate::cluster::{Cluster, TlsOrigin};
@@ -18,6 +18,13 @@ pub(super) fn check_missing_secret(cluster: &Cluster, hosts: &Hosts) -> Result<(
     } else {
         Ok(())
     }
+}
+
+/// Refuses to enable TLS in an installed cluster only because the secret exists.
+pub(super) fn check_omitted_key(cluster: &Cluster, hosts: &Hosts) -> Result<(), ObserveError> {
+    let states = || hosts.values().filter_map(|host| host.state.as_ref());
+    let runs_without_tls = states().any(|node| node.applied.is_some()) && !states().any(has_certificates);
+    if cluster.tls_origin == TlsOrigin::Default && runs_without_tls { Err(ObserveError::OmittedTls) } else { Ok(()) }
 }
 
 /// Returns whether a completed or an interrupted run has written certificates to a node.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{HBA_FILE, PlanInputs, host};
-use crate::cluster::{Durability, Secrets, Tls};
+use crate::cluster::{AccessModes, Durability, Secrets, Tls};
 use crate::component::masking;
 
 /// The values of an inventory by key, as `inventory::flatten` returns them. The items of a list each end with a line break.
@@ -65,12 +65,18 @@ impl Edits {
         new.insert("durability".to_owned(), situation.cluster.durability.to_string());
         let applied = host::applied(situation.hosts).and_then(|applied| Durability::of_settings(&applied.settings));
         former.entry("durability".to_owned()).or_insert(applied.unwrap_or(situation.cluster.durability).to_string());
-        // Without the key `tls`, the secrets decide whether TLS is on.
-        new.insert("tls".to_owned(), situation.cluster.tls.to_string());
+        // The defaults of these keys depend on the installed cluster.
+        let recorded = host::applied(situation.hosts).and_then(|applied| applied.access);
+        for (values, modes) in
+            [(&mut former, recorded.unwrap_or(AccessModes::UNRECORDED)), (&mut new, situation.desired.access)]
+        {
+            values.entry("tls".to_owned()).or_insert(modes.tls.to_string());
+            values.entry("firewall.mode".to_owned()).or_insert(modes.firewall.to_string());
+        }
         if !super::protection::has_certificates(situation) {
             former.insert("tls".to_owned(), Tls::Off.to_string());
         }
-        // The generation's record has the value that counts.
+        // The key `protect` has no effect.
         let keys: BTreeSet<&String> = former.keys().chain(new.keys()).filter(|key| *key != "protect").collect();
         let edit = |key: &String| {
             let [from, to] = [&former, &new].map(|values| values.get(key).map(|value| masked(key, value, secrets)));

@@ -16,8 +16,6 @@ use crate::message::Message;
 pub struct Explanation {
     /// The protection that the plan disables or weakens.
     pub losses: Vec<ProtectionLoss>,
-    /// Whether the inventory or the cluster's current generation has the key `protect`.
-    pub is_protected: bool,
     /// The changes, one sentence each.
     pub changes: Vec<Message>,
     /// The effects that applications notice. There is at least one unless the explanation is empty.
@@ -44,7 +42,6 @@ impl Explanation {
         let objects = objects::describe(situation, plan, &difference, &edits);
         Self {
             losses: protection::losses(situation, plan, &difference, &edits),
-            is_protected: situation.cluster.protect || situation.was_protected(),
             changes: changes::describe(situation, plan, &difference, &edits, objects.changes),
             effects: effects::describe(situation, plan, &edits, objects.effects),
             lists_allowed_clients: edits.get("haproxy.allow_from").is_some(),
@@ -52,8 +49,8 @@ impl Explanation {
     }
 
     /// Returns whether the plan may be applied only with `--remove-protection`.
-    pub fn needs_option(&self) -> bool {
-        self.is_protected && !self.losses.is_empty()
+    pub const fn needs_option(&self) -> bool {
+        !self.losses.is_empty()
     }
 }
 

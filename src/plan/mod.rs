@@ -9,7 +9,6 @@ pub mod adoption;
 mod altered;
 mod assumed;
 mod auth;
-mod chunked_requests;
 mod cold_start;
 pub mod connections;
 mod database;
@@ -65,7 +64,6 @@ pub use action::{
     UnloggedTables, Verb,
 };
 pub use altered::AlteredParameter;
-pub use chunked_requests::unprotected_haproxy;
 pub use database::candidate;
 pub use description::object_label;
 pub use difference::{Cause, Difference, FileDifference, ObjectDifference, RunningDifference, SettingDifference};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{FileChanges, LiveFile, NodePlan, ObservedNode, Origin, Reason, UnitState};
 use crate::cluster::ComponentName;
 use crate::component::rules::{self, Cost, Rule};
-use crate::component::{Activation, DesiredNode, File, Service, changed};
+use crate::component::{self, Activation, DesiredNode, File, Service, changed};
 use crate::health::Database;
 use crate::message::{Message, msg};
 
@@ -157,12 +157,18 @@ impl Need {
         };
         if other && !self.stopped {
             let why = match program {
+                Some(program) if program.has_patches() => {
+                    msg!("the version changes to {version} with Debian's security fixes", version = program.version)
+                }
                 Some(program) => msg!("the version changes to {version}", version = program.version),
                 None => msg!("the package was replaced after the service started"),
             };
             self.origin = self.origin.max(Origin::of(program.is_some()));
-            let rule = rules::of_program(service.component);
-            self.takes(restart(service.component), rule, why);
+            let rollout = component::of(service.component).rollout;
+            match program.and_then(|program| rollout.version_reload(&unit.program, program)) {
+                Some(rule) => self.takes(Cost::Reload, Some(rule), why),
+                None => self.takes(restart(service.component), rules::of_program(service.component), why),
+            }
             // A new link affects no running process, and the validation of the new unit needs it.
             let (changed, new) = links.into_iter().partition(|(link, _)| node.links.contains_key(link));
             self.part.links = changed;

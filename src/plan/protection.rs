@@ -1,4 +1,4 @@
-//! Finds the protection that a plan removes: backups, TLS, the firewall, the durability of commits, and the standby site.
+//! Finds the protection that a plan removes: backups, TLS, the firewall, etcd authentication, the durability of commits, and the standby site.
 //!
 //! The current state is compared with the final inventory, so every stage of a change reports what the whole change still removes.
 
@@ -27,8 +27,8 @@ words! {
         Durability = "durability",
         /// The standby site.
         Site = "site",
-        /// The inventory key `protect` itself.
-        Protect = "protect",
+        /// etcd authentication.
+        Authentication = "authentication",
     }
 }
 
@@ -53,13 +53,6 @@ const RANKED: [(&str, ProtectionKind, &str, &[&str]); 5] = [
 /// The prefix of a parameter in Patroni's file and in its dynamic configuration.
 pub(super) const PARAMETERS: &str = "postgresql.parameters.";
 
-impl PlanInputs<'_> {
-    /// Returns whether the cluster's current generation has the inventory key `protect`.
-    pub fn was_protected(self) -> bool {
-        super::applied(self.hosts).is_some_and(|applied| applied.protect)
-    }
-}
-
 /// Returns all protection that a plan removes, by kind.
 pub(super) fn losses(
     situation: PlanInputs<'_>,
@@ -74,10 +67,7 @@ pub(super) fn losses(
     add(ProtectionKind::Firewall, firewall(situation, edits));
     add(ProtectionKind::Durability, replication(situation, plan));
     add(ProtectionKind::Site, standby_site(situation));
-    if situation.was_protected() && !situation.cluster.protect {
-        let text = msg!("removes `protect: true`: `quorate apply` no longer refuses plans that remove protection");
-        add(ProtectionKind::Protect, vec![text]);
-    }
+    add(ProtectionKind::Authentication, etcd_authentication(situation, edits));
     // The parameter `ssl` follows the key `tls`.
     let follows_key = |one: &ParameterChange| one.name == "ssl" && disables_tls(situation);
     let parameters = parameter_changes(situation, plan, difference, edits);
@@ -118,6 +108,12 @@ fn backups(situation: PlanInputs<'_>, plan: &Plan, difference: &Difference, edit
         )];
     }
     let mut found = Vec::new();
+    let repository = edits.get("backup.repository").and_then(|edit| edit.from.as_deref().zip(edit.to.as_deref()));
+    if let Some((from, to)) = repository.filter(|_| has_file(situation, component::pgbackrest::PROGRAM)) {
+        found.push(msg!(
+            "replaces the backup repository {from} with {to}: `quorate restore` no longer finds the earlier backups"
+        ));
+    }
     let seconds = |text: &str| quantity::number(text, true, "s");
     if let Some((from, to)) = edits.get("backup.keep").and_then(|edit| edit.from.as_deref().zip(edit.to.as_deref()))
         && seconds(to) < seconds(from)
@@ -166,15 +162,21 @@ fn tls(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {
         vec![msg!(
             "disables TLS: no connection is encrypted, and anyone who can reach etcd's port can change the cluster's configuration"
         )]
-    } else if was_required && situation.cluster.tls == Tls::Allow {
+    } else if was_required && situation.cluster.access_modes(situation.desired.access).tls == Tls::Allow {
         vec![msg!("stops requiring TLS: clients may connect without encryption")]
     } else {
         Vec::new()
     }
 }
 
+fn etcd_authentication(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {
+    let is_disabled = edits.get("etcd.auth").is_some() && !situation.cluster.etcd.auth && has_certificates(situation);
+    let text = msg!("disables etcd authentication: any certificate of the cluster can change all keys in etcd");
+    if is_disabled { vec![text] } else { Vec::new() }
+}
+
 fn firewall(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {
-    let mode = situation.cluster.firewall.mode;
+    let mode = situation.cluster.access_modes(situation.desired.access).firewall;
     let has = |component| has_component(situation, component);
     let closes_ports = has(ComponentName::Nftables);
     let manages_rules = has(ComponentName::Firewalld) || has(ComponentName::Ufw);

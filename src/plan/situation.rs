@@ -6,8 +6,9 @@ use super::{
     Action, ActionKind, HostView, Hosts, Impact, ObservedNode, Origin, Reason, SettingsChange, applied, host,
     object_label, role_mark, shape,
 };
-use crate::cluster::{Cluster, ComponentName, NodeName, NodeRole};
-use crate::component::{Desired, patroni, postgresql, rules};
+use crate::cluster::{Cluster, ComponentName, EXPORTER_ROLE, NodeName, NodeRole, POOLER_ROLE};
+use crate::component::postgresql::Object;
+use crate::component::{Desired, Sensitive, patroni, postgresql, rules};
 use crate::health::{ClusterState, Database};
 use crate::message::{Phrase, ToMessage, msg};
 
@@ -131,10 +132,11 @@ impl<'a> PlanInputs<'a> {
         action.rules.extend(rule.map(|rule| rule.id));
         action.why = roles.iter().map(|key| Reason::about(key, object_label(key))).collect();
         action.risks = self.dropped_databases().chain(self.passwords_without_files()).collect();
+        action
+            .risks
+            .extend(self.leader_database().map_or_default(|leader| postgresql::shut_out_roles(self.cluster, leader)));
         for key in roles {
-            let Some((postgresql::Object::Database(name), leader)) =
-                postgresql::Object::from_key(key).zip(self.leader_database())
-            else {
+            let Some((Object::Database(name), leader)) = Object::from_key(key).zip(self.leader_database()) else {
                 continue;
             };
             let statements = postgresql::pending_grants(leader, name).iter();
@@ -143,21 +145,63 @@ impl<'a> PlanInputs<'a> {
         (!roles.is_empty()).then_some(action)
     }
 
-    /// Returns the action for roles and databases that the last generation managed and the inventory no longer lists.
-    pub(super) fn unmanaged(self) -> Option<Action> {
+    /// Returns the roles and databases that quorate has managed, and that the inventory no longer lists.
+    fn removed_objects(self) -> BTreeSet<&'a String> {
         let last = applied(self.hosts)
+            .filter(|_| !self.desired.roles.is_empty() && self.bootstrap().is_none() && !self.is_standby());
+        let begun = self.states().flat_map(|node| &node.begun).flat_map(|one| &one.roles);
+        let managed = last.map(|last| last.roles.keys().chain(begun)).into_iter().flatten();
+        managed.filter(|key| !self.desired.roles.contains_key(*key)).collect()
+    }
+
+    /// Returns the roles that lose their login, because they have left `postgresql.roles`.
+    pub fn removed_roles(self) -> BTreeSet<String> {
+        let role = |key: &String| match Object::from_key(key)? {
+            Object::Role(name) if !self.keeps_login(name) && ![POOLER_ROLE, EXPORTER_ROLE].contains(&name) => {
+                Some(name.to_owned())
+            }
+            _ => None,
+        };
+        self.removed_objects().into_iter().filter_map(role).collect()
+    }
+
+    /// Returns [`Self::removed_roles`], and those of earlier runs that the inventory has not taken back.
+    pub fn disabled_roles(self) -> BTreeSet<String> {
+        let earlier = applied(self.hosts).into_iter().flat_map(|last| &last.disabled_roles);
+        earlier.filter(|name| !self.keeps_login(name)).cloned().chain(self.removed_roles()).collect()
+    }
+
+    fn keeps_login(self, name: &str) -> bool {
+        self.cluster.postgresql.unmanaged_roles.iter().any(|role| role.as_str() == name)
+            || self.desired.roles.contains_key(&Object::Role(name).key())
+    }
+
+    /// Returns the action for the roles, databases and extensions that the inventory no longer lists.
+    pub(super) fn unmanaged(self) -> Option<Action> {
+        applied(self.hosts)
             .filter(|_| !self.desired.roles.is_empty() && self.bootstrap().is_none() && !self.is_standby())?;
-        let removed = last.roles.keys().filter(|name| !self.desired.roles.contains_key(*name));
-        let mut action = Action::new(ActionKind::Unmanage, Origin::Inventory, Impact::None);
+        let locked = self.removed_roles();
         let reason = |key: &String| {
             let object = object_label(key);
-            if *key == postgresql::Object::Role(crate::cluster::POOLER_ROLE).key() {
-                return Reason::about(key, msg!("{object} is disabled, and its function is dropped"));
-            }
-            Reason::about(key, msg!("{object} is no longer managed and is not dropped"))
+            let text = match Object::from_key(key) {
+                Some(Object::Role(POOLER_ROLE)) => msg!("{object} is disabled, and its function is dropped"),
+                Some(Object::Role(name)) if locked.contains(name) => {
+                    msg!(
+                        "{object} loses its login and is not dropped; to keep the login, add it to `postgresql.unmanaged_roles`"
+                    )
+                }
+                _ => msg!("{object} is no longer managed and is not dropped"),
+            };
+            Reason::about(key, text)
         };
-        action.why = removed.map(reason).collect();
-        action.why.extend(super::extensions::unmanaged(self));
+        let why: Vec<Reason> =
+            self.removed_objects().into_iter().map(reason).chain(super::extensions::unmanaged(self)).collect();
+        let mut action = Action { why, ..Action::new(ActionKind::Unmanage, Origin::Inventory, Impact::None) };
+        if !locked.is_empty() {
+            let risk = Sensitive::RemovedRoles(locked.into_iter().collect());
+            action = Action { impact: Impact::RestartReplica, ..action }.effect(risk.to_message());
+            action.risks.push(risk);
+        }
         (!action.why.is_empty()).then_some(action)
     }
 }

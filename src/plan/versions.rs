@@ -3,7 +3,7 @@
 use super::{HostView, Hosts, host};
 use crate::cluster::{Cluster, ComponentName, Daemon, Node, NodeName, OsFamily, Version};
 use crate::component::releases::{self, Versions};
-use crate::component::{Desired, parts, pgbouncer, tested};
+use crate::component::{Desired, haproxy, parts, pgbouncer, tested};
 use crate::health::{ClusterState, Finding};
 use crate::message::msg;
 use crate::platform;
@@ -30,7 +30,7 @@ pub fn bad_versions_planned(
         servers(cluster_state, &mut versions);
     }
     let mut findings = releases::judge(cluster, &versions);
-    findings.extend(super::chunked_requests::planned(desired, hosts));
+    findings.extend(haproxy::missing_workaround(desired));
     findings
 }
 

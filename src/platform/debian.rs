@@ -14,7 +14,6 @@ pub(super) const POSTGRES_HOME: &str = "/var/lib/postgresql";
 #[derive(Debug)]
 pub(super) struct Release {
     pub(super) postgresql: &'static [u16],
-    pub(super) haproxy: Version,
     pub(super) packaged_etcd: Option<Version>,
     pub(super) packaged_patroni: Option<Version>,
     pub(super) packaged_haproxy: Version,
@@ -26,7 +25,6 @@ pub(super) struct Release {
 
 static BULLSEYE: Release = Release {
     postgresql: &[13],
-    haproxy: Version::new(2, 2, 9),
     // 3.3.25 lacks the pre-vote and learners; 2.0.2 lacks etcd v3 as we use it. Both are refused, not tried.
     packaged_etcd: None,
     packaged_patroni: None,
@@ -39,7 +37,6 @@ static BULLSEYE: Release = Release {
 
 static BOOKWORM: Release = Release {
     postgresql: &[15],
-    haproxy: Version::new(2, 6, 12),
     packaged_etcd: Some(Version::new(3, 4, 23)),
     packaged_patroni: Some(Version::new(3, 0, 2)),
     packaged_haproxy: Version::new(2, 6, 12),
@@ -51,7 +48,6 @@ static BOOKWORM: Release = Release {
 
 static TRIXIE: Release = Release {
     postgresql: &[17],
-    haproxy: Version::new(3, 0, 11),
     packaged_etcd: Some(Version::new(3, 5, 16)),
     packaged_patroni: Some(Version::new(4, 0, 7)),
     packaged_haproxy: Version::new(3, 0, 11),
@@ -151,7 +147,7 @@ impl Daemons for Release {
         match daemon {
             Daemon::Etcd => ETCD,
             Daemon::Patroni => PATRONI,
-            Daemon::Haproxy => self.haproxy,
+            Daemon::Haproxy => super::HAPROXY,
             Daemon::Keepalived => KEEPALIVED,
         }
     }
@@ -192,9 +188,17 @@ impl Daemons for Release {
             // To download its modules, and Go with them.
             Daemon::Etcd => &["ca-certificates", "curl", "python3"],
             Daemon::Patroni => &["python3-venv", "python3-pip"],
-            Daemon::Haproxy => {
-                &["gcc", "make", "libc6-dev", "libssl-dev", "libpcre2-dev", "libsystemd-dev", "libcrypt-dev"]
-            }
+            Daemon::Haproxy => &[
+                "gcc",
+                "make",
+                "patch",
+                "xz-utils",
+                "libc6-dev",
+                "libssl-dev",
+                "libpcre2-dev",
+                "libsystemd-dev",
+                "libcrypt-dev",
+            ],
             // Its configure stops without OpenSSL's headers, though nothing of OpenSSL is linked.
             Daemon::Keepalived => &["gcc", "make", "libc6-dev", "libssl-dev", "libsystemd-dev", "pkg-config"],
         }

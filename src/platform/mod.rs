@@ -46,6 +46,9 @@ pub const ETCD_RELEASE: Version = Version::new(3, 6, 16);
 /// The keepalived that every system gets unless its inventory says another.
 const KEEPALIVED: Version = Version::new(2, 3, 4);
 
+/// The default HAProxy: the release for which Debian 13 maintains security fixes.
+pub const HAPROXY: Version = Version::new(3, 0, 11);
+
 /// Patroni runs on the Python of every system that is served.
 const PATRONI: Version = Version::new(5, 0, 0);
 

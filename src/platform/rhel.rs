@@ -32,7 +32,6 @@ pub(super) struct Release {
     python: &'static str,
     python_runtime: &'static [&'static str],
     python_build: &'static [&'static str],
-    haproxy: Version,
     packaged_haproxy: Option<Version>,
     packaged_keepalived: Option<Version>,
     changing_openssl: bool,
@@ -44,7 +43,6 @@ static EL8: Release = Release {
     python: "/usr/bin/python3.12",
     python_runtime: &["python3.12"],
     python_build: &["python3.12", "python3.12-pip"],
-    haproxy: Version::new(2, 6, 12),
     // 1.8 has no `http-check send`.
     packaged_haproxy: None,
     packaged_keepalived: Some(Version::new(2, 1, 5)),
@@ -65,7 +63,6 @@ static EL9: Release = Release {
     python: "/usr/bin/python3",
     python_runtime: &["python3"],
     python_build: &["python3", "python3-pip"],
-    haproxy: Version::new(3, 0, 11),
     packaged_haproxy: Some(Version::new(2, 4, 22)),
     // That of 9.0; 9.4 has 2.2.8, which takes all that is written for the older one.
     packaged_keepalived: Some(Version::new(2, 2, 4)),
@@ -78,7 +75,6 @@ static EL10: Release = Release {
     python: "/usr/bin/python3",
     python_runtime: &["python3"],
     python_build: &["python3", "python3-pip"],
-    haproxy: Version::new(3, 0, 11),
     packaged_haproxy: Some(Version::new(3, 0, 5)),
     packaged_keepalived: Some(Version::new(2, 2, 8)),
     changing_openssl: true,
@@ -181,7 +177,7 @@ impl Daemons for Release {
         match daemon {
             Daemon::Etcd => ETCD,
             Daemon::Patroni => PATRONI,
-            Daemon::Haproxy => self.haproxy,
+            Daemon::Haproxy => super::HAPROXY,
             Daemon::Keepalived => KEEPALIVED,
         }
     }
@@ -234,7 +230,9 @@ impl Daemons for Release {
             // curl and a Python are there: dnf needs both.
             Daemon::Etcd => &[],
             Daemon::Patroni => self.python_build,
-            Daemon::Haproxy => &["gcc", "make", "openssl-devel", "pcre2-devel", "systemd-devel", "libxcrypt-devel"],
+            Daemon::Haproxy => {
+                &["gcc", "make", "patch", "xz", "openssl-devel", "pcre2-devel", "systemd-devel", "libxcrypt-devel"]
+            }
             // Its configure stops without OpenSSL's headers, though nothing of OpenSSL is linked.
             Daemon::Keepalived => &["gcc", "make", "openssl-devel", "systemd-devel", "pkgconf-pkg-config"],
         }

@@ -6,7 +6,6 @@ use crate::cluster::{Os, Version};
 
 static JAMMY: Release = Release {
     postgresql: &[14],
-    haproxy: Version::new(2, 6, 12),
     // 3.3.25 and 2.1.3: too old.
     packaged_etcd: None,
     packaged_patroni: None,
@@ -19,7 +18,6 @@ static JAMMY: Release = Release {
 
 static NOBLE: Release = Release {
     postgresql: &[16],
-    haproxy: Version::new(3, 0, 11),
     packaged_etcd: Some(Version::new(3, 4, 30)),
     packaged_patroni: Some(Version::new(3, 2, 2)),
     packaged_haproxy: Version::new(2, 8, 5),
@@ -31,7 +29,6 @@ static NOBLE: Release = Release {
 
 static RESOLUTE: Release = Release {
     postgresql: &[18],
-    haproxy: Version::new(3, 0, 11),
     // Not looked up: these are the versions of Debian 13, which is older. On a host, the offered version counts.
     packaged_etcd: Some(Version::new(3, 5, 16)),
     packaged_patroni: Some(Version::new(4, 0, 7)),

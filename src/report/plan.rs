@@ -96,11 +96,7 @@ fn warn_of_losses(text: &mut String, explanation: &Explanation, style: Style) {
     if explanation.losses.is_empty() {
         return;
     }
-    let heading = if explanation.needs_option() {
-        msg!("WARNING: this plan removes protection, and is refused without `--remove-protection`")
-    } else {
-        msg!("WARNING: this plan removes protection")
-    };
+    let heading = msg!("WARNING: this plan removes protection, and is refused without `--remove-protection`");
     paragraph(text, 0, &heading, style, |line| style.bad(line));
     for loss in &explanation.losses {
         item(text, &loss.text, style);

@@ -9,7 +9,7 @@ use super::error::last_lines;
 use super::report::{Report, without_url_logins};
 use super::workspace::{ROLE, Workspace, temporary_repository};
 use super::{Backups, Deadline, Error, Login, Outcome, Scenario, Settings, Step, StepResult, hosts};
-use crate::cluster::{Cluster, Secret, SecretName, Secrets, exit};
+use crate::cluster::{AccessModes, Cluster, Secret, SecretName, Secrets, exit};
 use crate::health::drill::Drill;
 use crate::host::{Fleet, random_hex};
 use crate::message::{Message, ToMessage, msg};
@@ -51,8 +51,8 @@ impl SelfTest {
             ("started", format!("{:.0}", jiff::Timestamp::now())),
             ("cluster", name),
             ("durability", cluster.durability.to_string()),
-            ("tls", cluster.tls.to_string()),
-            ("firewall", cluster.firewall.mode.to_string()),
+            ("tls", cluster.access_modes(AccessModes::NEW).tls.to_string()),
+            ("firewall", cluster.access_modes(AccessModes::NEW).firewall.to_string()),
             ("watchdog", cluster.patroni.watchdog.to_string()),
             ("postgresql packages", cluster.postgresql.packages.to_string()),
             ("own templates", settings.templates.is_some().to_string()),

@@ -198,7 +198,7 @@ fn a_host_that_downloads_gets_the_sum_and_the_addresses_and_what_it_makes_is_jud
     };
     assert!(!format!("{definition:?} {environment:?}").contains("canary"));
     let JobProgram::Shell { arguments, .. } = definition.program;
-    assert_eq!((host.as_str(), arguments[1].as_str()), ("db01", "/opt/quorate/haproxy-3.0.11"));
+    assert_eq!((host.as_str(), arguments[1].as_str()), ("db01", "/opt/quorate/haproxy-3.0.11+deb13u6"));
     assert_eq!(arguments[2], "debian-13-amd64");
     let order = arguments.last().unwrap().strip_prefix("order:").unwrap().parse::<usize>().unwrap();
     let order = String::from_utf8(upload.stdin[upload.stdin.len() - order..].to_vec()).unwrap();

@@ -19,6 +19,14 @@ pub(crate) fn seeded(cases: u32) -> Config {
     Config { cases, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() }
 }
 
+/// Parses an inventory, with `tls: allow` and `firewall: manage` unless it sets these keys. The fake hosts store no modes.
+pub(crate) fn pinned(text: &str) -> Cluster {
+    let mut cluster = inventory::parse(text, Path::new("/nowhere/ha.yml")).unwrap();
+    cluster.tls_origin = quorate::cluster::TlsOrigin::Inventory;
+    cluster.firewall.mode.get_or_insert(quorate::cluster::FirewallMode::Manage);
+    cluster
+}
+
 /// A node with nothing but name and address.
 pub(crate) fn node(name: &str, address: &str) -> Node {
     let node = cluster(3).nodes.remove(0);
@@ -31,7 +39,7 @@ pub(crate) fn cluster(nodes: u8) -> Cluster {
     let node = |n| format!("  - {{name: db0{n}, address: 192.168.13.{}}}\n", address(n));
     let nodes: String = (1..=nodes).map(node).collect();
     let text = format!("cluster: ha\nnodes:\n{nodes}vip: 192.168.13.48\n");
-    inventory::parse(&text, Path::new("/nowhere/ha.yml")).unwrap()
+    pinned(&text)
 }
 
 /// Two database nodes, which are also the proxies, and an etcd witness. It needs a VIP.
@@ -57,7 +65,7 @@ pub(crate) fn shaped(roles: &[&str], entry: &str) -> Cluster {
         format!("  - {{name: db{n:02}, address: 192.168.13.{}, roles: [{}]}}\n", address(n), roles.join(", "))
     };
     let nodes: String = (1..).zip(roles).map(node).collect();
-    inventory::parse(&format!("cluster: ha\nnodes:\n{nodes}{entry}\n"), Path::new("/nowhere/ha.yml")).unwrap()
+    pinned(&format!("cluster: ha\nnodes:\n{nodes}{entry}\n"))
 }
 
 /// The `backup` section with default settings for a repository.
@@ -69,7 +77,7 @@ pub(crate) fn backup(repository: Repository) -> Backup {
 pub(crate) fn with_backup(keys: &str) -> Cluster {
     let nodes = (1..=3).map(|n| format!("{{name: db0{n}, address: 192.168.13.{}}}", address(n))).collect::<Vec<_>>();
     let text = format!("cluster: ha\nnodes: [{}]\nvip: 192.168.13.48\nbackup: {{{keys}}}\n", nodes.join(", "));
-    inventory::parse(&text, Path::new("/nowhere/ha.yml")).unwrap()
+    pinned(&text)
 }
 
 /// The article's addresses, its VIP left out.
@@ -100,6 +108,7 @@ pub(crate) fn facts(cluster: &Cluster, os: &Os) -> BTreeMap<NodeName, Facts> {
         prefix: 24,
         firewalld: None,
         ufw: false,
+        access: quorate::cluster::AccessModes::UNRECORDED,
         selinux: false,
         holds_replay: false,
         standing: quorate::cluster::Standing::default(),
@@ -129,11 +138,7 @@ pub(crate) fn cluster_with(lines: &str) -> Cluster {
         .map(|n| format!("  - {{name: db0{n}, address: 192.168.13.{}}}\n", address(n)))
         .collect::<Vec<_>>()
         .concat();
-    inventory::parse(
-        &format!("cluster: ha\nnodes:\n{nodes}vip: 192.168.13.48\n{lines}\n"),
-        Path::new("/nowhere/ha.yml"),
-    )
-    .unwrap()
+    pinned(&format!("cluster: ha\nnodes:\n{nodes}vip: 192.168.13.48\n{lines}\n"))
 }
 
 /// Returns the default cluster as the site `tokyo`.

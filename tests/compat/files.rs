@@ -121,7 +121,7 @@ fn files_from_before_tls_keep_it_off_until_the_secret_is_added() {
     for line in ["certs ca", "secrets rotate certificates"] {
         assert!(files.run(line, 2).contains("certificates"), "{line}");
     }
-    assert!(files.run("secrets add", 0).contains("enables TLS"));
+    assert!(files.run("secrets add", 0).contains("`tls: allow` to enable it"));
     assert_eq!(uses_tls(), (true, false));
 }
 

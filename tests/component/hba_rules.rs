@@ -97,7 +97,7 @@ fn rules_reach_patronis_file_unchanged() {
     let written: Vec<String> = lines.iter().map(|line| normalized(line)).collect();
     assert!(written.windows(rules.len()).any(|window| window == rules), "{written:#?}");
     // The checks of the inventory evaluate the same list.
-    assert_eq!(lines, cluster.hba_rules().iter().map(HbaRule::line).collect::<Vec<_>>());
+    assert_eq!(lines, cluster.hba_rules(cluster.tls).iter().map(HbaRule::line).collect::<Vec<_>>());
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn a_change_of_rules_is_described_by_its_effect() {
         let lines = |rules: &[&str]| {
             let mut cluster = cluster(3);
             cluster.postgresql.hba = rules.iter().map(|rule| HbaRule::parse(rule).unwrap()).collect();
-            postgresql::hba(&cluster)
+            postgresql::hba(&cluster, cluster.tls)
         };
         let losses = access_losses(&lines(from), &lines(to), Some(24));
         Message::clauses(losses.iter().map(ToMessage::to_message)).english().to_owned()
@@ -253,7 +253,7 @@ fn a_change_of_rules_is_described_by_its_effect() {
         losses(&["host a a samenet pam"], &[])
             .ends_with("will have to authenticate with `scram-sha-256` instead of `pam`")
     );
-    let of = |cluster: Cluster| postgresql::hba(&cluster);
+    let of = |cluster: Cluster| postgresql::hba(&cluster, cluster.tls);
     assert!(access_losses(&of(cluster(5)), &of(cluster(3)), Some(24)).is_empty());
     let required = access_losses(&of(cluster(3)), &of(load(&["local a a peer"], "tls: require").unwrap().0), None);
     assert!(required.iter().any(|loss| loss.to_message().english().contains("without TLS")), "{required:?}");
@@ -302,7 +302,7 @@ fn own_rules_follow_the_roles() {
         (SEPARATE_PROXIES, "45 46 47", "45 46 47 49 50"),
         (DEDICATED, "45 46 47", "45 46 47 52 53"),
     ] {
-        let rules = shaped(shape, "vip: none").hba_rules();
+        let rules = shaped(shape, "vip: none").hba_rules(quorate::cluster::Tls::Allow);
         let hosts = |user: &str| {
             let addresses = rules.iter().filter(|rule| rule.user == user).filter_map(|rule| rule.address.as_deref());
             let hosts = addresses.filter_map(|address| address.strip_prefix("192.168.13.")?.strip_suffix("/32"));
@@ -312,7 +312,7 @@ fn own_rules_follow_the_roles() {
         assert_eq!([hosts("rewind_user"), hosts("quorate_probe"), hosts("all")], [clients; 3]);
     }
     // Removing a proxy is not a loss of access for clients.
-    let lines = |roles| postgresql::hba(&shaped(roles, "vip: none"));
+    let lines = |roles| postgresql::hba(&shaped(roles, "vip: none"), quorate::cluster::Tls::Allow);
     assert!(access_losses(&lines(SEPARATE_PROXIES), &lines(&SEPARATE_PROXIES[..4]), Some(24)).is_empty());
 }
 
@@ -326,4 +326,44 @@ fn rules_are_reviewed_with_the_addresses_of_the_proxies() {
     assert_eq!(problems("host shop shop 192.168.13.49/32 reject"), [quorate::cluster::hba::Fault::DependsOnNode]);
     assert_eq!(problems("host shop shop 192.168.13.45/32 reject"), []);
     assert_eq!(problems("host all all samehost reject"), []);
+}
+
+/// Returns the lines between the cluster's own rules and the defaults.
+fn inventory_lines(rules: &[&str], more: &str) -> Vec<String> {
+    let lines = |rules: &[&str]| {
+        let cluster = load(rules, more).unwrap().0;
+        cluster.hba_rules(cluster.tls).iter().map(ToString::to_string).collect::<Vec<_>>()
+    };
+    let (all, built_in) = (lines(rules), lines(&["# none"]));
+    all.into_iter().filter(|line| !built_in.contains(line)).collect()
+}
+
+#[test]
+fn only_a_rule_that_names_the_superuser_admits_it() {
+    let rules = ["host secret all all reject", "host all all 0.0.0.0/0 pam", "host all dba,postgres samenet pam"];
+    let first = ["host secret postgres all reject", "host all postgres samenet pam", "host all postgres all reject"];
+    assert_eq!(inventory_lines(&rules, ""), [first, rules].concat());
+    assert_eq!(verdicts(&rules, ""), "");
+    for wildcard in ["host all +staff all pam", "host all /^p all pam"] {
+        assert_eq!(inventory_lines(&[wildcard], ""), ["host all postgres all reject", wildcard]);
+    }
+}
+
+#[test]
+fn no_rule_defeats_required_tls() {
+    let rule = "hostnossl shop shop all scram-sha-256";
+    assert_eq!(inventory_lines(&[rule], "tls: allow"), [rule]);
+    assert_eq!(inventory_lines(&[rule], "tls: require"), [""; 0]);
+    assert_eq!(verdicts(&[rule], "tls: require"), "warning Q0626 at 0");
+}
+
+#[test]
+fn omitted_modes_are_those_of_the_installed_cluster_or_of_init() {
+    use quorate::cluster::{AccessModes, FirewallMode, Tls};
+    let modes = |keys: &str, current| load(&["# none"], keys).unwrap().0.access_modes(current);
+    for current in [AccessModes::NEW, AccessModes::UNRECORDED] {
+        assert_eq!(modes("", current), current);
+        let written = AccessModes { tls: Tls::Allow, firewall: FirewallMode::Leave };
+        assert_eq!(modes("tls: allow\nfirewall: leave", current), written);
+    }
 }

@@ -110,7 +110,7 @@ fn another_vip_is_a_change_that_clients_must_follow() {
 #[test]
 fn each_firewall_rule_has_the_family_of_its_address() {
     let firewall =
-        Firewall { mode: FirewallMode::Close, allow_from: vec!["fd01::/64".to_owned(), "10.0.0.0/8".to_owned()] };
+        Firewall { mode: Some(FirewallMode::Close), allow_from: vec!["fd01::/64".to_owned(), "10.0.0.0/8".to_owned()] };
     let rule = |family: &str, source: &str| format!("<rule family=\"{family}\">\n    <source address=\"{source}\"/>");
     for (cluster, family, address, nodes, vrrp) in [
         (cluster(""), "ipv6", "fd00::2", "ip6 saddr { fd00::1,", "meta nfproto ipv6 meta l4proto 112 "),

@@ -149,7 +149,7 @@ fn three_nodes_on_ubuntu() {
 fn firewalld_is_told_only_where_it_runs_knows_policies_and_is_ours() {
     let has = |firewalld, mode| {
         let mut cluster = common::cluster(3);
-        cluster.firewall.mode = mode;
+        cluster.firewall.mode = Some(mode);
         let mut facts = common::facts(&cluster, &common::debian("12"));
         for facts in facts.values_mut() {
             facts.firewalld = firewalld;
@@ -173,7 +173,7 @@ fn firewalld_is_told_only_where_it_runs_knows_policies_and_is_ours() {
 #[test]
 fn ports_are_closed_where_no_firewalld_runs_and_the_inventory_says_so() {
     let mut cluster = common::cluster(3);
-    cluster.firewall = Firewall { mode: FirewallMode::Close, allow_from: vec!["10.1.0.0/16".to_owned()] };
+    cluster.firewall = Firewall { mode: Some(FirewallMode::Close), allow_from: vec!["10.1.0.0/16".to_owned()] };
     let mut facts = common::facts(&cluster, &common::debian("13"));
     let secrets = common::secrets(&cluster);
     let of_ours = |facts: &_| {

@@ -315,7 +315,7 @@ fn closed(id: &str) -> Option<(Look, Promise)> {
         _ => return None,
     };
     let mut cluster = common::cluster(3);
-    cluster.firewall.mode = FirewallMode::Close;
+    cluster.firewall.mode = Some(FirewallMode::Close);
     let component = id.split('.').next()?;
     let look = if component == "ufw" { Look::behind_ufw() } else { Look::of(cluster) };
     let reloads = ["db01", "db02", "db03"].map(|node| format!("{node}/{component}/reload")).to_vec();
@@ -371,6 +371,7 @@ fn pgbouncer(id: &str) -> Option<(Look, Promise)> {
         "sockets" => (INI, "listen_backlog = 4096", "listen_backlog = 1", Impact::Switchover),
         "upstream" => (INI, "port=5000", "port=1", Impact::Reload),
         "pools" => (INI, "pool_mode = transaction", "pool_mode = session", Impact::Reload),
+        "reset" => (INI, "always = 1", "always = 0", Impact::Reload),
         "client_tls" => (INI, "= allow", "= require", Impact::Reload),
         "server_tls" => (INI, "= verify-ca", "= prefer", Impact::Reload),
         "configuration" => (INI, "= 2000", "= 10", Impact::Reload),
@@ -480,10 +481,8 @@ fn case(id: &str) -> Option<(Look, Promise)> {
             (wants(|look| look.cluster.haproxy.timeout_client += 60), Does(each("haproxy", "reload"), Reload))
         }
         "haproxy.unit" => (unit("haproxy"), Does(each("haproxy", "restart"), Switchover)),
-        "haproxy.program" => (
-            wants(|look| look.cluster.haproxy.version = Some(quorate::cluster::Version::new(3, 0, 99))),
-            Does([prepare(), each("haproxy", "restart")].concat(), Switchover),
-        ),
+        "haproxy.update" => (with_haproxy(99), Does([prepare(), each("haproxy", "reload")].concat(), Reload)),
+        "haproxy.program" => (with_haproxy(10), Does([prepare(), each("haproxy", "restart")].concat(), Switchover)),
         _ => return of_settings(id),
     })
 }
@@ -835,4 +834,9 @@ fn only_a_patroni_without_a_stop_hook_gets_a_fixed_stop_timeout() {
         cluster.ask_for(quorate::cluster::Daemon::Patroni, Version::new(3, 0, patch));
         assert_eq!(Look::of(cluster).desired.dcs.get("primary_stop_timeout").is_some(), has_timeout, "3.0.{patch}");
     }
+}
+
+/// Returns a cluster that is to get this release of HAProxy 3.0.
+fn with_haproxy(patch: u16) -> Look {
+    Look::settled().wants(|look| look.cluster.haproxy.version = Some(quorate::cluster::Version::new(3, 0, patch)))
 }

@@ -126,10 +126,7 @@ const PROOFS: &[(&str, Proof)] = &[
     ("systemctl start keepalived", |w| w.node.services.last().unwrap().unit == "keepalived.service"),
     ("systemctl enable keepalived", |w| w.service("keepalived.service")),
     ("ip a", |w| w.service("keepalived.service")),
-    ("wget https://www.haproxy.org", |w| {
-        let version = if w.major == 8 { Version::new(2, 6, 12) } else { Version::new(3, 0, 11) };
-        w.platform.proven_version(Daemon::Haproxy) == version
-    }),
+    ("wget https://www.haproxy.org", |w| w.platform.proven_version(Daemon::Haproxy) == Version::new(3, 0, 11)),
     ("tar zxvf haproxy", |w| w.node.programs.iter().any(|program| program.root.starts_with("/opt/quorate/haproxy-"))),
     ("cd haproxy", |w| w.builds(Daemon::Haproxy, "gcc")),
     ("make TARGET=linux-glibc", |w| {

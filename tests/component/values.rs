@@ -192,7 +192,7 @@ fn roles_and_databases_are_made_by_sql() {
     let inputs = Inputs { cluster: &cluster, facts: &facts, secrets: &secrets };
     let roles = postgresql::roles(inputs).unwrap();
     let all = roles.keys().cloned().collect();
-    let sql = postgresql::roles_sql(&roles, &all);
+    let sql = postgresql::roles_sql(&rich(), &roles, &all);
     insta::assert_snapshot!("roles", sql.expose());
     assert!(!sql.masked(&secrets).contains("it''s") && !format!("{sql:?}").contains("it"));
 }
@@ -214,7 +214,7 @@ fn the_statements_of_some_roles_alone() {
     ];
     assert_eq!(roles.keys().map(String::as_str).collect::<Vec<_>>(), expected);
     let named = ["role admin", "database app"].map(str::to_owned).into();
-    let sql = postgresql::roles_sql(&roles, &named);
+    let sql = postgresql::roles_sql(&rich(), &roles, &named);
     let place = |part: &str| sql.expose().find(part).unwrap();
     assert!(place("CREATE ROLE \"admin\"") < place("CREATE DATABASE \"app\""));
     assert!(!sql.expose().contains("replicator") && !sql.expose().contains("spare"));
@@ -224,7 +224,7 @@ fn the_statements_of_some_roles_alone() {
 
 #[test]
 fn the_inventorys_rules_stand_between_the_clusters_and_the_defaults() {
-    let lines = postgresql::hba(&rich());
+    let lines = postgresql::hba(&rich(), rich().tls);
     let place = |part: &str| lines.iter().position(|line| line.contains(part)).unwrap();
     assert!(place("quorate_probe") < place("10.0.0.0/8") && place("10.0.0.0/8") < place("0.0.0.0/0"));
     assert!(lines.iter().all(|line| !line.contains("trust") && !line.contains("md5")));

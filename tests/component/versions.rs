@@ -12,7 +12,7 @@ use quorate::component::releases::{self, Here};
 use quorate::component::{Desired, Inputs, Program, Templates, assumed_facts, haproxy, tested};
 use quorate::health::{Finding, Level};
 use quorate::host::Command;
-use quorate::plan::{bad_versions_planned, bad_versions_running, unprotected_haproxy, untested_versions};
+use quorate::plan::{bad_versions_running, untested_versions};
 use quorate::protocol::{EtcdOperation, Request};
 use quorate::{inventory, platform};
 
@@ -292,58 +292,21 @@ fn the_last_member_does_not_go_back_when_the_run_dies_after_its_restart() {
 }
 
 #[test]
-fn every_http_frontend_rejects_chunked_requests() {
-    for (network, has_vip) in [("192.0.2.", true), ("fd00::", false)] {
-        let nodes = [1, 2, 3].map(|n| format!("{{name: db0{n}, address: '{network}{n}'}}")).join(", ");
-        let vip = if has_vip { "192.0.2.9" } else { "none" };
-        let endpoints = "haproxy: {health_port: 8404}\nmonitoring: {allow_from: [10.9.0.7, 'fd00:9::7']}";
-        let text = format!("cluster: ha\nnodes: [{nodes}]\nvip: {vip}\n{endpoints}\n");
-        let cluster = Cluster { api_turns: true, ..inventory::parse(&text, Path::new("/nowhere/ha.yml")).unwrap() };
+fn only_a_version_with_the_bug_gets_the_rule_against_chunked_requests() {
+    let template = "haproxy/haproxy.cfg";
+    let without_rule = Templates::embedded_text(template).unwrap().replace("transfer-encoding", "x");
+    let overridden = Templates::with_overrides(&[(template.to_owned(), without_rule)].into()).unwrap();
+    let mut cluster = crate::common::cluster_with("haproxy: {health_port: 8404}\nmonitoring: {allow_from: [10.9.0.7]}");
+    cluster.api_turns = true;
+    // The health, metrics and statistics ports, and the relays of the health checks.
+    for (version, rules) in [(Some(Version::new(3, 0, 11)), 6), (None, 0)] {
+        cluster.haproxy.version = version;
         let desired = render(&cluster, &Templates::embedded().unwrap());
         let mut files = desired.nodes.values().flat_map(|node| &node.files);
         let text = files.find(|file| file.path == haproxy::CONFIGURATION).unwrap().content.expose();
-        assert_eq!(haproxy::unprotected_frontends(text), [""; 0]);
-        let without_rule = text.replace("http-request reject", "# http-request reject");
-        // The health, metrics and statistics ports, and the relays of the health checks.
-        assert_eq!(haproxy::unprotected_frontends(&without_rule).len(), if has_vip { 6 } else { 4 });
-    }
-}
-
-#[test]
-fn a_rule_that_can_be_bypassed_does_not_count() {
-    let rule = "http-request reject if { req.hdr(Transfer-Encoding) -i chunked }";
-    let is_open = |lines: &str| !haproxy::unprotected_frontends(&format!("defaults\n mode http\n{lines}")).is_empty();
-    assert!(!is_open(&format!("frontend a\n\t{rule} # upstream's rule\n")));
-    assert!(!is_open("listen a\n mode tcp\nbackend b\n"));
-    assert!(is_open("listen a\n"));
-    assert!(is_open(&format!("listen a\nbackend b\n {rule}\n")));
-    assert!(is_open(&format!("listen a\n http-request return status 200\n {rule}\n")));
-    assert!(is_open(&format!("listen a\n {rule} {{ path /a }}\n")));
-    assert!(is_open(&format!("listen a\n {rule}\n monitor-uri /a\n")));
-}
-
-#[test]
-fn a_template_or_a_host_without_the_rule_is_reported() {
-    let without_rule = |text: &str| text.replace("http-request reject", "# http-request reject");
-    let warnings = |look: &Look| -> Vec<String> {
-        let findings = bad_versions_planned(&look.cluster, &look.desired, &look.hosts(), None);
-        findings.iter().map(|finding| finding.text.english().to_owned()).collect()
-    };
-    let mut look = Look::settled();
-    assert_eq!(warnings(&look), [""; 0]);
-
-    let live = look.live.get_mut(&name("db02")).unwrap().get_mut(haproxy::CONFIGURATION).unwrap();
-    *live = without_rule(live);
-    assert!(warnings(&look)[0].starts_with("HAProxy on db02 accepts chunked"), "{:?}", warnings(&look));
-
-    let template = "haproxy/haproxy.cfg";
-    let overrides = [(template.to_owned(), without_rule(Templates::embedded_text(template).unwrap()))];
-    let templates = Templates::with_overrides(&overrides.into()).unwrap();
-    for (version, is_affected) in [(Version::new(3, 0, 11), true), (Version::new(3, 2, 26), false)] {
-        look.cluster.haproxy.version = Some(version);
-        look.desired = render(&look.cluster, &templates);
-        assert!(warnings(&look)[0].contains("chunked HTTP requests in listen stats"), "{:?}", warnings(&look));
-        assert_eq!(unprotected_haproxy(&look.desired).is_some(), is_affected);
+        assert_eq!(text.matches("req.hdr(transfer-encoding)").count(), rules);
+        assert!(haproxy::missing_workaround(&desired).is_none());
+        assert_eq!(haproxy::missing_workaround(&render(&cluster, &overridden)).is_some(), rules > 0);
     }
 }
 

@@ -31,7 +31,7 @@ fn the_article_is_described_without_a_loss() {
     assert!(cluster.nodes.iter().all(|node| node.interface.as_ref().unwrap().as_str() == "ens192"));
     assert_eq!(
         cluster.postgresql.hba.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        ["host all all 10.0.0.0/24 scram-sha-256"]
+        ["host all all,postgres 10.0.0.0/24 scram-sha-256"]
     );
     assert!(old.inventory().contains("autovacuum: \"on\"") && cluster.postgresql.max_connections() == 100);
 }

@@ -30,7 +30,7 @@ fn each_loss_is_reported_by_its_key() {
             "restore_command",
         ),
         (rule("local all all trust"), "hba", "local all all trust"),
-        (rule("host all all all ldap ldapserver=a ldapbindpasswd=canary"), "hba", "host all all all ldap"),
+        (rule("host all all all ldap ldapserver=a ldapbindpasswd=canary"), "hba", "host all all,postgres all ldap"),
         (rule("host replication replicator 10.9.0.1 255.255.255.255 md5"), "hba", "10.9.0.1/32"),
         (old().with(|old| old.server["maps"] = json!(["operators"])), "hba", "operators"),
         (old().parameters(&[("fsync", "off")]), "parameters", "fsync"),

@@ -141,13 +141,16 @@ fn hba_rules_follow_the_address_family() {
     let review = |rules: &str| {
         inventory::load_with_warnings(&with(rules), Path::new("prod.yml")).map_or_else(|errors| errors, |ok| ok.1)
     };
-    let rules: Vec<String> = cluster(IPV6).hba_rules().iter().map(ToString::to_string).collect();
+    let rules: Vec<String> =
+        cluster(IPV6).hba_rules(quorate::cluster::Tls::Allow).iter().map(ToString::to_string).collect();
     assert!(rules.contains(&"host all postgres ::/0 reject".to_owned()), "{rules:?}");
     assert!(rules.iter().any(|rule| rule.ends_with("all all 2001:db8:13::45/128 scram-sha-256")), "{rules:?}");
     assert_eq!(review("host all batch 0.0.0.0/0 reject, host all batch ::/0 reject").count(), 0);
     assert_reports(&review("host all batch 0.0.0.0/0 reject"), "Q0626", "the node's IPv6 address");
     assert!(review("host all batch 2001:db8:99::/64 reject").render().contains("can still log in"));
     assert!(review("host app app 2001:db8:13::5/64 scram-sha-256").render().contains("2001:db8:13::5/128"));
-    let lines = |text: &str| cluster(text).hba_rules().iter().map(HbaRule::line).collect::<Vec<_>>();
+    let lines = |text: &str| {
+        cluster(text).hba_rules(quorate::cluster::Tls::Allow).iter().map(HbaRule::line).collect::<Vec<_>>()
+    };
     assert_eq!(access_losses(&lines(IPV6), &lines(&with("host all batch ::/0 reject")), Some(64)).len(), 1);
 }

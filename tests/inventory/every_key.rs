@@ -89,6 +89,7 @@ fn a_parameter_without_a_unit_gets_a_plausible_one() {
 fn a_misspelled_name_gets_the_nearest_one() {
     let defines_name = |path: &str| {
         path.starts_with("nodes[].name")
+            || path == "postgresql.unmanaged_roles"
             || path.ends_with("[].schema")
             || (path.starts_with("postgresql") && path.ends_with("[].name"))
     };

@@ -255,11 +255,12 @@ fn every_key_of_the_table_reaches_the_model() {
     let mut checked = 0;
     for row in rows() {
         let named = row.path.ends_with("[].name") || required.contains(&row.path.as_str());
-        if row.example.is_empty() || row.path == "format" || named {
+        if row.example.is_empty() || ["format", "protect"].contains(&row.path.as_str()) || named {
             continue;
         }
         // These need another key beside them to be valid.
         let text = match row.path.as_str() {
+            "tls" => with(&row.path, "require"),
             "patroni.version" => with(&row.path, "4.1.0"),
             "timings.ttl" => with(&row.path, "61s"),
             "timings.loop_wait" => with(&row.path, "9s"),

@@ -1,6 +1,7 @@
 //! Scenarios that change or break a cluster of three default nodes. The files in `shards/` combine them into tests.
 
 pub(crate) mod actions;
+pub(crate) mod admitted;
 pub(crate) mod applications;
 pub(crate) mod archiving;
 pub(crate) mod backlog;

@@ -31,6 +31,9 @@ pub(crate) fn on_bare_hosts(base: Base) -> Lab {
     assert!(!applied.err.contains('\u{1b}'), "an escape byte in a pipe");
     lab.verb(&["verify"]).exits(0);
     units_are_closed(&lab, 0.0);
+    // The inventory has neither `tls` nor `firewall`.
+    lab.root("db01", "nft list table inet quorate && ! grep '^host .*scram' /var/lib/postgresql/*/lab/pg_hba.conf")
+        .exits(0);
     let version = lab.quorate(&["--version"]).exits(0).out;
     assert_eq!(lab.root("db01", "cat /var/lib/quorate/format").exits(0).out, version.replace("quorate", "1"));
 

@@ -57,7 +57,8 @@ fn verdict(history: &Inventories, file: &str) -> String {
 fn an_earlier_generation_is_recognized_in_any_spelling() {
     let history = history(&[(OWN, with_nodes(&[1, 4, 3], "")), (COLLEAGUE, with_nodes(&[1, 4, 3], BACKUP))]);
     let expected = "equals 1; 2 aki@ws1: nodes[db02] nodes[db04]; 3 ben@ws2: backup";
-    let respelled = with("# A comment\ntls: allow\nssh: {user: aki}\n").replace("cluster: ha", "\"cluster\":   'ha'");
+    let respelled =
+        with("# A comment\netcd: {auth: yes}\nssh: {user: aki}\n").replace("cluster: ha", "\"cluster\":   'ha'");
     for file in [with(""), respelled] {
         assert_eq!(verdict(&history, &file), expected, "{file}");
     }

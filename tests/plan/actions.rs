@@ -828,7 +828,7 @@ proptest! {
 #[test]
 fn rules_that_are_not_loaded_are_loaded_again() {
     let mut cluster = common::cluster(3);
-    cluster.firewall.mode = FirewallMode::Close;
+    cluster.firewall.mode = Some(FirewallMode::Close);
     let look = Look::of(cluster);
     assert!(look.plan().is_empty());
     let stopped = look.has("db02", |_, host| {

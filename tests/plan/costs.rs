@@ -236,8 +236,10 @@ fn a_removed_role_or_database_is_reported_once() {
     before.secrets = crate::common::secrets(&before.cluster);
     let (world, after) = (before.install(), Bench::new());
     let ran = after.run_if(&world, |seen| {
-        let expected =
-            ["database sales", "role report"].map(|name| format!("{name} is no longer managed and is not dropped"));
+        let expected = [
+            "database sales is no longer managed and is not dropped",
+            "role report loses its login and is not dropped; to keep the login, add it to `postgresql.unmanaged_roles`",
+        ];
         assert_eq!(reasons(only(&seen.plan)), expected);
         Ok(())
     });

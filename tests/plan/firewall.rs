@@ -67,12 +67,12 @@ fn the_preflight_says_what_is_open_what_to_open_and_what_would_be_lost() {
     assert!(ufw == Level::Ok && text.contains("ufw: quorate's rules") && text.contains("VRRP"), "{text}");
     assert_eq!(level(&cluster, "").0, Level::Ok);
 
-    cluster.firewall.mode = FirewallMode::Close;
+    cluster.firewall.mode = Some(FirewallMode::Close);
     assert!(level(&cluster, "firewalld 1.3.4").1.contains("policy"));
     let (closed, text) = level(&cluster, "");
     assert!(closed == Level::Ok && text.contains("nftables") && text.contains("8008"), "{text}");
 
-    cluster.firewall.mode = FirewallMode::Leave;
+    cluster.firewall.mode = Some(FirewallMode::Leave);
     assert_eq!(survey_args(&cluster, &cluster.nodes[0])[1], "leave");
     for said in ["firewalld 0.8.2", "firewalld 1.3.4\nruntime"] {
         let (left, text) = level(&cluster, said);

@@ -67,7 +67,7 @@ fn a_role_without_login_needs_no_secret() {
 fn memberships_are_granted_after_all_roles_exist_and_old_ones_are_revoked() {
     let look =
         Look::of(cluster(r#"roles: [{name: a, member_of: ['z"s'], connection_limit: 5}, {name: 'z"s', login: no}]"#));
-    let sql = postgresql::roles_sql(&look.desired.roles, &look.desired.roles.keys().cloned().collect());
+    let sql = postgresql::roles_sql(&look.cluster, &look.desired.roles, &look.desired.roles.keys().cloned().collect());
     let steps = [
         r#"ALTER ROLE "a" CONNECTION LIMIT 5;"#,
         r#"CREATE ROLE "z""s" NOLOGIN"#,

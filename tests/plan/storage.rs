@@ -87,7 +87,7 @@ fn missing_mounts_full_disks_and_moves_are_refused() {
 #[test]
 fn a_tablespace_is_created_after_its_owner_and_before_its_database() {
     let look = Look::of(cluster());
-    let sql = postgresql::roles_sql(&look.desired.roles, &look.desired.roles.keys().cloned().collect());
+    let sql = postgresql::roles_sql(&look.cluster, &look.desired.roles, &look.desired.roles.keys().cloned().collect());
     let statements = [
         r#"CREATE ROLE "app""#,
         r#"CREATE TABLESPACE "fast" OWNER "app" LOCATION ''/srv/fast/pg''"#,

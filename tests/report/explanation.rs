@@ -3,12 +3,9 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't be set up has failed")]
 #![allow(clippy::result_large_err, reason = "the approval callback returns the error type of a run")]
 
-use std::path::Path;
-
-use quorate::apply::ApplyError;
 use quorate::cluster::{Cluster, Secret, SecretName};
 use quorate::component::haproxy;
-use quorate::inventory::{self, cluster_settings, flatten};
+use quorate::inventory::{cluster_settings, flatten};
 use quorate::message::Message;
 use quorate::plan::{Difference, Explanation, PlanInputs, ProtectionKind};
 use quorate::report::{self, Style};
@@ -27,7 +24,7 @@ fn text(keys: &str) -> String {
 }
 
 fn parsed(keys: &str) -> Cluster {
-    inventory::parse(&text(keys), Path::new("/nowhere/ha.yml")).unwrap()
+    crate::common::pinned(&text(keys))
 }
 
 /// Returns a cluster that has the inventory `from`, and is to get the inventory `to`.
@@ -35,7 +32,7 @@ fn changing(from: &str, to: &str) -> Look {
     let mut look = Look::of(parsed(from));
     for node in look.nodes.values_mut() {
         let applied = node.applied.as_mut().unwrap();
-        (applied.inventory, applied.protect, applied.sums) = (text(from), look.cluster.protect, node.sums.clone());
+        (applied.inventory, applied.sums) = (text(from), node.sums.clone());
     }
     look.wants(|look| {
         look.cluster = parsed(to);
@@ -66,7 +63,7 @@ fn bench(keys: &str) -> Bench {
 #[test]
 fn spellings_and_defaults_are_not_changes() {
     let written = "tls: ALLOW\nfirewall: {mode: manage}\nhaproxy: {timeout_client: 28800}\netcd: {auth: yes}";
-    assert_eq!(flatten(&text(written)), flatten(&text("")));
+    assert_eq!(flatten(&text(written)), flatten(&text("tls: allow\nfirewall: manage")));
     let local = "ssh: {user: aki}\nsecrets: {file: mine.yml}\npostgresql: {roles: [{name: a, password: {file: a}}]}";
     assert_eq!(cluster_settings(&text(local)), cluster_settings(&text("postgresql: {roles: [a]}")));
     let damaged = flatten(&text("tls: false\nfuture: 1\nhaproxy: {primary_port: many}")).unwrap();
@@ -88,7 +85,7 @@ fn every_key_has_a_sentence() {
         ("", "postgresql: {slots: [barman]}", "adds barman to `postgresql.slots`"),
         ("", "postgresql: {hba: [local a a peer]}", "adds the pg_hba.conf rule `local a a peer`"),
         ("", SHOP, "creates database shop"),
-        (SHOP, "", "role app is no longer managed and is not dropped"),
+        (SHOP, "", "database shop is no longer managed and is not dropped"),
         (&role("createdb: no"), &role("createdb: yes"), "role a.b]: createdb off → on"),
     ] {
         let explanation = between(from, to);
@@ -111,7 +108,7 @@ fn a_password_in_a_rule_is_masked() {
 
 #[test]
 fn each_way_to_remove_protection_is_reported() {
-    use ProtectionKind::{Backups, Durability, Firewall, Protect, Tls};
+    use ProtectionKind::{Authentication, Backups, Durability, Firewall, Tls};
     let parameters =
         |keys: &str| format!("durability: async\npatroni: {{watchdog: off}}\npostgresql: {{parameters: {{{keys}}}}}");
     let role = |keys: &str| {
@@ -136,11 +133,11 @@ fn each_way_to_remove_protection_is_reported() {
         ("patroni: {synchronous_node_count: 2}", "", Durability),
         ("durability: async\npatroni: {watchdog: off}", &parameters("synchronous_commit: off"), Durability),
         (&role(""), &role("synchronous_commit: off"), Durability),
-        ("protect: true", "", Protect),
+        ("", "etcd: {auth: off}", Authentication),
     ] {
         let explanation = between(from, to);
         assert_eq!(explanation.losses.iter().map(|loss| loss.kind).collect::<Vec<_>>(), [kind], "{from} → {to}");
-        assert_eq!(explanation.needs_option(), kind == Protect, "{from} → {to}");
+        assert!(explanation.needs_option(), "{from} → {to}");
         assert_eq!(between(to, from).losses, [], "{to} → {from}");
     }
     for harmless in ["durability: sync-strict", "firewall: leave", "postgresql: {parameters: {archive_mode: off}}"] {
@@ -149,25 +146,25 @@ fn each_way_to_remove_protection_is_reported() {
 }
 
 #[test]
-fn the_key_counts_in_the_inventory_and_in_the_cluster() {
-    let protected = format!("protect: true\n{BACKUP}");
-    assert!(between(&protected, "").needs_option() && between(BACKUP, "protect: true").needs_option());
-    assert!(!between(&protected, &format!("{protected}\ntls: require")).needs_option());
+fn a_new_repository_needs_the_option_whatever_protect_says() {
+    let moved = between(BACKUP, "protect: no\nbackup: {repository: /mnt/other}");
+    assert!(moved.needs_option() && moved.losses[0].text.english().contains("/mnt/backup with /mnt/other"));
+    assert!(!between("protect: true", "").needs_option());
 }
 
 #[test]
 fn an_unreadable_former_inventory_hides_no_loss() {
     let to = "tls: off\ndurability: async\npatroni: {watchdog: off}";
-    let mut look = changing(&format!("protect: true\nfirewall: close\n{BACKUP}"), to);
+    let mut look = changing(&format!("firewall: close\n{BACKUP}"), to);
     look.nodes.values_mut().filter_map(|node| node.applied.as_mut()).for_each(|applied| applied.inventory.clear());
     let kinds: Vec<_> = explain(&look, to).losses.iter().map(|loss| loss.kind.as_str()).collect();
-    assert_eq!(kinds, ["backups", "tls", "firewall", "durability", "protect"]);
+    assert_eq!(kinds, ["backups", "tls", "firewall", "durability"]);
 }
 
 #[test]
 fn removing_the_site_is_a_loss_while_its_standby_streams() {
     for (is_streaming, expected) in [(Some(true), true), (None, true), (Some(false), false)] {
-        let mut look = changing("protect: true", "protect: true");
+        let mut look = changing("", "");
         for applied in look.nodes.values_mut().filter_map(|node| node.applied.as_mut()) {
             applied.sums.insert(quorate::component::patroni::site::GUARD.to_owned(), String::new());
         }
@@ -178,20 +175,18 @@ fn removing_the_site_is_a_loss_while_its_standby_streams() {
             }
             None => look.cluster_state.databases.clear(),
         }
-        let explanation = explain(&look, "protect: true");
+        let explanation = explain(&look, "");
         let is_lost = explanation.losses.iter().any(|loss| loss.kind == ProtectionKind::Site);
         assert_eq!((is_lost, explanation.needs_option()), (expected, expected), "{is_streaming:?}");
     }
 }
 
 #[test]
-fn the_key_is_recorded_without_an_action_and_its_removal_needs_approval() {
-    let world = bench("").install();
-    assert_eq!(bench("protect: true").run(&world).outcome.unwrap().generation, Some(2));
-    assert_eq!(bench("protect: true").run(&world).outcome.unwrap().generation, None);
-    assert_eq!(bench("").run_if(&world, |_| Err(ApplyError::Declined)).code(), 5);
-    assert!(bench("").shown(&world, None).starts_with("WARNING: this plan removes protection, and is refused"));
-    assert_eq!(bench("").run(&world).outcome.unwrap().generation, Some(3));
+fn a_removed_role_is_named_unless_it_becomes_unmanaged() {
+    let lockout = "these roles can no longer log in, and their sessions are terminated: app";
+    let effects = |to: &str| english(&between("postgresql: {roles: [app, report]}", to).effects).contains(&lockout);
+    assert!(effects("postgresql: {roles: [report]}"));
+    assert!(!effects("postgresql: {roles: [report], unmanaged_roles: [app]}"));
 }
 
 #[test]

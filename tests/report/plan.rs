@@ -50,7 +50,12 @@ fn what_is_hard_to_take_back_is_named_by_itself() {
         bench.secrets.insert(name, Secret::new("another-password".to_owned()));
     }
     let text = bench.shown(&world, None);
-    assert!(text.starts_with("WARNING: this plan removes protection\n  disables synchronous replication"), "{text}");
+    assert!(
+        text.starts_with(
+            "WARNING: this plan removes protection, and is refused without `--remove-protection`\n  disables sync"
+        ),
+        "{text}"
+    );
     assert!(text.lines().any(|line| line.contains(" one ") && line.contains("direct connections")), "{text}");
     assert_eq!(text.lines().filter(|line| line.starts_with("  the password of ")).count(), 3, "{text}");
     assert!(!text.contains("another-password"));

@@ -52,7 +52,7 @@ impl Lab {
         let mut cluster = common::cluster(3);
         // The mode in which the answers were recorded.
         (cluster.durability, cluster.has_default_durability) = (quorate::cluster::Durability::Sync, false);
-        Self { hba: quorate::component::postgresql::hba(&cluster), cluster, dcs, raw }
+        Self { hba: quorate::component::postgresql::hba(&cluster, cluster.tls), cluster, dcs, raw }
     }
 
     /// Sets a value in one host's answers.

@@ -112,6 +112,7 @@ def tools():
     convert("zlib-devel", APPSTREAM, "zlib1g-dev")
     convert("tar", BASEOS, "tar")
     convert("patch", BASEOS, "patch")
+    convert("xz", BASEOS, "xz-utils")
     convert("createrepo_c", APPSTREAM, "createrepo-c")
     add("haproxy", APPSTREAM, root=daemon("haproxy"), release="1.el9_7" if EL == 9 else None, config=["/etc/haproxy/haproxy.cfg"],
         folders=["%dir /var/lib/haproxy"],

@@ -22,7 +22,7 @@ use crate::protocol::{Password, PostgresqlOperation, Response};
 pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
     record::write_intent(run, &PendingPatch { roles: run.observation.plan.roles.clone(), ..PendingPatch::default() })
         .await?;
-    let script = postgresql::roles_sql(&statements(run)?, &run.observation.plan.roles);
+    let script = postgresql::roles_sql(run.context.cluster, &statements(run)?, &run.observation.plan.roles);
     let state = &run.observation.cluster_state;
     let leader = state.leader.as_ref().and_then(|leader| state.databases.get(leader));
     let grants = postgresql::grants_sql(run.context.cluster, &run.observation.plan.roles, leader);
@@ -50,7 +50,7 @@ fn former_databases_exist(observation: &Observation) -> String {
 pub(crate) async fn apply_all_roles(run: &Run<'_>) -> Result<(), ApplyError> {
     let statements = statements(run)?;
     let all = statements.keys().cloned().collect();
-    let script = postgresql::roles_sql(&statements, &all);
+    let script = postgresql::roles_sql(run.context.cluster, &statements, &all);
     let grants = postgresql::grants_sql(run.context.cluster, &all, None);
     run_on_leader(run, msg!("creating or updating roles and databases"), &[script.expose(), &grants].concat()).await
 }
@@ -58,7 +58,7 @@ pub(crate) async fn apply_all_roles(run: &Run<'_>) -> Result<(), ApplyError> {
 /// Creates or updates some roles on a primary that no Patroni of quorate manages yet.
 pub(crate) async fn apply_on(run: &Run<'_>, primary: &Host, roles: &[&str]) -> Result<(), ApplyError> {
     let keys = roles.iter().map(|role| Object::Role(role).key()).collect();
-    let script = postgresql::roles_sql(&run.observation.desired.roles, &keys);
+    let script = postgresql::roles_sql(run.context.cluster, &run.observation.desired.roles, &keys);
     let title = msg!("creating or updating roles and databases");
     if run_on_host(run, primary, title, script.expose()).await? {
         Ok(())
@@ -88,8 +88,26 @@ fn statements(run: &Run<'_>) -> Result<BTreeMap<String, Content>, ApplyError> {
         .map_err(|error| ApplyError::Bug(error.to_message()))
 }
 
+/// Disables the roles that the inventory no longer has, and terminates their sessions.
+pub(crate) async fn disable_removed_roles(run: &Run<'_>) -> Result<(), ApplyError> {
+    disable_pooler_role(run).await?;
+    let roles = run.observation.situation(run.context).removed_roles();
+    if roles.is_empty() {
+        return Ok(());
+    }
+    run_on_leader(run, msg!("disabling the login of the removed roles"), &postgresql::lock_sql(&roles)).await?;
+    let (title, script) = (msg!("terminating the sessions of the removed roles"), &postgresql::terminate_sql(&roles));
+    // A server that does not run has no sessions.
+    let running = run.hosts_with(NodeRole::Database);
+    let running = running.filter(|host| run.observation.cluster_state.databases.contains_key(&host.name));
+    let terminate = async |host: &Host| {
+        call::perform(run.events, host, sql::execute(run, &host.name, title.clone(), script)?).await
+    };
+    join_all(running.map(terminate)).await.into_iter().collect()
+}
+
 /// Takes the access to the password verifiers away from PgBouncer's role, if the inventory no longer has PgBouncer.
-pub(crate) async fn disable_pooler_role(run: &Run<'_>) -> Result<(), ApplyError> {
+async fn disable_pooler_role(run: &Run<'_>) -> Result<(), ApplyError> {
     let key = Object::Role(POOLER_ROLE).key();
     let mut generations = run.observation.states().filter_map(|node| node.applied.as_ref());
     if run.observation.desired.roles.contains_key(&key) || !generations.any(|last| last.roles.contains_key(&key)) {

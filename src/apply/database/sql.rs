@@ -26,7 +26,7 @@ pub(crate) async fn reset_parameters(run: &Run<'_>, node: &NodeName) -> Result<(
     call::perform(run.events, run.host(node)?, reset).await
 }
 
-fn execute(run: &Run<'_>, node: &NodeName, title: Message, script: &str) -> Result<Call, ApplyError> {
+pub(super) fn execute(run: &Run<'_>, node: &NodeName, title: Message, script: &str) -> Result<Call, ApplyError> {
     call::postgresql(
         run,
         node,

@@ -59,6 +59,7 @@ mod tests {
             prefix: 24,
             firewalld: None,
             ufw: false,
+            access: crate::cluster::AccessModes::NEW,
             selinux: false,
             holds_replay: false,
             standing: crate::cluster::Standing::default(),

@@ -75,7 +75,7 @@ pub(crate) async fn run_action(run: &Run<'_>, run_id: &str, action: &Action) -> 
             // The install phase has prepared the host.
             ActionKind::Prepare { .. } => Ok(()),
             // The new generation omits the unmanaged roles.
-            ActionKind::Unmanage => roles::disable_pooler_role(run).await,
+            ActionKind::Unmanage => roles::disable_removed_roles(run).await,
             ActionKind::Clear { node, component, commands } => runtime::clear(run, node, *component, commands).await,
             ActionKind::Start(ServiceChange { node, component, part }) => {
                 start_service(run, node, *component, part).await

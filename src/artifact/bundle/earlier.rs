@@ -2,6 +2,7 @@
 
 use super::{BundledProgram, Manifest};
 use crate::artifact::Recipe;
+use crate::artifact::recipe::PATCHED;
 use crate::cluster::{Cluster, Daemon, InstallMethod, Version};
 use crate::component::Program;
 
@@ -11,8 +12,11 @@ const KEEPALIVED: [&str; 5] =
     ["2.2.2-34f819e1df98", "2.2.7-71d2a7e869bf", "2.2.8-80951d266990", "2.3.3-03340470ca70", "2.3.4-f29c15a7cd16"];
 
 /// The default versions of earlier releases whose recipes have not changed.
-const FORMER_DEFAULTS: [(Daemon, Version); 3] = [
+const FORMER_DEFAULTS: [(Daemon, Version); 6] = [
     (Daemon::Etcd, Version::new(3, 6, 16)),
+    (Daemon::Haproxy, Version::new(2, 2, 9)),
+    (Daemon::Haproxy, Version::new(2, 6, 12)),
+    (Daemon::Haproxy, Version::new(3, 0, 11)),
     (Daemon::Patroni, Version::new(4, 1, 6)),
     (Daemon::Patroni, Version::new(4, 1, 5)),
 ];
@@ -25,7 +29,11 @@ impl Manifest {
             |daemon| matches!(cluster.asked(daemon), (method, None) if method != Some(InstallMethod::Package));
         let builds = self.earlier_builds(cluster).map(|(daemon, version, _)| (daemon, version));
         let is_bundled = |(daemon, version): &(Daemon, Version)| {
-            self.programs.iter().any(|held| held.component == daemon.to_string() && held.version == version.to_string())
+            self.programs.iter().any(|held| {
+                held.component == daemon.to_string()
+                    && held.version == version.to_string()
+                    && !held.key.contains(PATCHED)
+            })
         };
         // Release binaries of etcd keep their default.
         let is_built = |(daemon, _): &(Daemon, Version)| cluster.asked(*daemon).0 != Some(InstallMethod::Release);

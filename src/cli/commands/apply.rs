@@ -52,6 +52,11 @@ pub(crate) fn run(context: &Context, verb: &Apply) -> Result<ExitCode, Failure> 
     let saved = verb.plan.as_deref().map(super::plan::read).transpose()?;
     let command = verb.plan.as_ref().map_or_else(|| "apply".to_owned(), |file| format!("apply {}", file.display()));
     let mut input = RunInput::read(context, &command, verb.approval.ignored())?;
+    if input.cluster.templates.is_none() && input.run_context().templates.has_overrides() {
+        context.hint(msg!(
+            "Set `templates` in the inventory. An `apply` without `--templates` would remove your overrides."
+        ));
+    }
     input.use_bundle(context, verb.source.open(context)?);
     input.skip = verb.approval.limits.skip.clone();
     if let Some(moved) =

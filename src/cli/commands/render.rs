@@ -56,7 +56,7 @@ pub(crate) fn run(context: &Context, verb: &Render) -> Result<ExitCode, Failure>
         }
         read => read?,
     };
-    let templates = context.templates()?;
+    let templates = context.templates(&cluster)?;
     let mut assumed = component::assumed_facts(&cluster);
     if let Some(os) = &os {
         assumed = assumed.on(os);

@@ -70,8 +70,6 @@ pub(crate) fn run(context: &Context, verb: &Rollback) -> Result<ExitCode, Failur
     for note in target.prepare(&cluster, &mut earlier)? {
         context.remark(note);
     }
-    // A generation from before the key was added does not remove it.
-    earlier.protect |= cluster.protect;
     let unpinned = target.versions_to_pin(&cluster, &earlier);
     let mut input = RunInput::of(context, &target.inventory, earlier, &command, verb.approval.ignored())?;
     input.bundle = verb.source.open(context)?;

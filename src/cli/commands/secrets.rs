@@ -148,7 +148,7 @@ fn add(context: &Context, verb: &Add) -> Result<ExitCode, Failure> {
     // A file that had no passwords yet belongs to a new cluster.
     let adds = |name: SecretName| keys.contains(&name.key());
     if cluster.tls_origin == TlsOrigin::Default && adds(SecretName::Certificates) && !adds(SecretName::Superuser) {
-        context.hint(msg!("The next `quorate apply` enables TLS. On a running cluster, this restarts the services one node at a time. To keep TLS off, set `tls: off` in the inventory."));
+        context.hint(msg!("Set `tls: off` to keep TLS off, or `tls: allow` to enable it."));
     }
     remind_of_backup_key(context, &keys);
     result(context, &cluster, &keys)

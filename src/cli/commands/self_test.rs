@@ -64,7 +64,7 @@ fn details() -> String {
 }
 
 impl Options {
-    fn settings(&self, context: &Context) -> Result<Settings, Failure> {
+    fn settings(&self, context: &Context, cluster: &quorate::cluster::Cluster) -> Result<Settings, Failure> {
         let backups = match &self.repository {
             _ if self.no_backup => Backups::Skipped,
             Some(repository) => {
@@ -82,7 +82,7 @@ impl Options {
             program: std::env::current_exe()?,
             version: concat!("quorate ", env!("QUORATE_VERSION")).to_owned(),
             inventory: context.inventory.clone(),
-            templates: context.templates.clone(),
+            templates: context.template_directory(cluster).map(Into::into),
             bundle_options: bundle.flatten().collect(),
             backups,
         })
@@ -110,8 +110,8 @@ pub(crate) fn run(context: &Context, options: &Options) -> Result<ExitCode, Fail
     context.begin_json("self-test")?;
     let source = inventory::read_text(&context.inventory)?;
     let cluster = context.cluster_of(&source)?;
-    context.templates()?;
-    let mut test = SelfTest::prepare(&options.settings(context)?, &source, &cluster)?;
+    context.templates(&cluster)?;
+    let mut test = SelfTest::prepare(&options.settings(context, &cluster)?, &source, &cluster)?;
     let report = options.report.clone().unwrap_or_else(|| format!("quorate-{}.txt", test.name()).into());
     if report.symlink_metadata().is_ok() {
         return Err(Failure::usage(

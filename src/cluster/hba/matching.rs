@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::HbaRule;
 use super::tokens::{self, Token};
-use crate::cluster::{self, REPLICATION_ROLE, full_prefix};
+use crate::cluster::{self, REPLICATION_ROLE, SUPERUSER, full_prefix};
 
 /// Limits the samples that combine two rules, so that the work grows linearly with a long list.
 const COMBINATIONS: usize = 20_000;
@@ -178,10 +178,22 @@ pub(super) struct Table {
     pub(super) rules: Vec<HbaRule>,
     pub(super) sources: Vec<Source>,
     groups: BTreeMap<Login, Group>,
+    /// Whether the superuser's groups have all rules that apply to it.
+    separates_superuser: bool,
 }
 
 impl Table {
+    /// Reads the rules as PostgreSQL does.
     pub(super) fn new(rules: Vec<HbaRule>) -> Self {
+        Self::indexed(rules, false)
+    }
+
+    /// Reads the rules as an inventory means them: `all` does not admit the superuser over the network.
+    pub(super) fn of_inventory(rules: Vec<HbaRule>) -> Self {
+        Self::indexed(rules, true)
+    }
+
+    fn indexed(rules: Vec<HbaRule>, separates_superuser: bool) -> Self {
         // The cluster's own rules come first and name the nodes, so they show the address family.
         let mut own = rules.iter().filter(|rule| rule.user == REPLICATION_ROLE);
         let node = own.find_map(|rule| Network::parse(rule.address.as_deref()?));
@@ -189,7 +201,11 @@ impl Table {
         let sources: Vec<Source> = rules.iter().map(|rule| Source::of(rule, is_ipv6)).collect();
         let mut groups: BTreeMap<Login, Group> = BTreeMap::new();
         for (index, (rule, source)) in rules.iter().zip(&sources).enumerate() {
-            for login in named_logins(rule) {
+            let mut logins = named_logins(rule);
+            if separates_superuser && !rule.opens_network() && rule.roles().contains(&Name::All) {
+                logins.extend(product(&rule.databases(), &[Name::Exact(SUPERUSER.to_owned())]));
+            }
+            for login in logins {
                 let group = groups.entry(login).or_default();
                 for (first, excluded) in group.first.iter_mut().zip(["hostssl", "hostnossl"]) {
                     if rule.kind != excluded {
@@ -206,7 +222,7 @@ impl Table {
                 }
             }
         }
-        Self { rules, sources, groups }
+        Self { rules, sources, groups, separates_superuser }
     }
 
     /// Returns a view of the rules that apply to a login.
@@ -217,9 +233,11 @@ impl Table {
             databases.extend((database == role && *role != Name::All).then_some(Name::SameUser));
         }
         let mut roles = vec![role.clone()];
-        roles.extend((*role != Name::All).then_some(Name::All));
-        if let Name::Exact(name) = role {
-            roles.push(Name::Pattern(format!("+{name}")));
+        match role {
+            Name::All => {}
+            Name::Exact(name) if self.separates_superuser && name == SUPERUSER => {}
+            Name::Exact(name) => roles.extend([Name::All, Name::Pattern(format!("+{name}"))]),
+            _ => roles.push(Name::All),
         }
         let logins = product(&databases, &roles);
         Candidates { groups: logins.filter_map(|login| self.groups.get(&login)).collect() }

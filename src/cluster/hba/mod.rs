@@ -91,6 +91,27 @@ impl HbaRule {
         tokens::of_field(&self.user).into_iter().map(Name::role).collect()
     }
 
+    /// Returns whether the rule accepts connections over the network.
+    fn opens_network(&self) -> bool {
+        self.address.is_some() && !self.rejects()
+    }
+
+    /// Returns whether the user field has the superuser's name.
+    fn names_superuser(&self) -> bool {
+        self.roles().contains(&Name::Exact(SUPERUSER.to_owned()))
+    }
+
+    /// Returns whether PostgreSQL may accept the superuser over the network by this rule, although the rule does not name it.
+    pub fn implies_superuser(&self) -> bool {
+        let has_wildcard = self.roles().iter().any(|role| !matches!(role, Name::Exact(_)));
+        self.opens_network() && has_wildcard && !self.names_superuser()
+    }
+
+    /// Returns whether the rule is only for accepting connections without TLS.
+    fn accepts_only_plain_text(&self) -> bool {
+        self.kind == "hostnossl" && !self.rejects()
+    }
+
     /// Returns the rule as a line of the file, with aligned columns.
     pub fn line(&self) -> String {
         let Self { kind, database, user, address, method } = self;
@@ -105,9 +126,27 @@ impl fmt::Display for HbaRule {
 }
 
 impl Cluster {
-    /// Returns all rules of `pg_hba.conf` in order. The rules for Patroni, replication and `verify` come first, so that the inventory
-    /// cannot lock the cluster out. The defaults come last, so that the inventory can override them.
-    pub fn hba_rules(&self) -> Vec<HbaRule> {
+    /// Returns all rules of `pg_hba.conf` in order, for the TLS mode that is in effect.
+    pub fn hba_rules(&self, tls: Tls) -> Vec<HbaRule> {
+        let (mut rules, first) = (self.stated_hba_rules(tls), self.own_hba_rules().len());
+        if self.enforces(tls) {
+            rules.retain(|rule| !rule.accepts_only_plain_text());
+        }
+        if self.postgresql.hba.iter().any(HbaRule::implies_superuser) {
+            let of_superuser = superuser_rules(rules.iter().skip(first));
+            rules.splice(first..first, of_superuser);
+        }
+        rules
+    }
+
+    /// Returns whether clients must use TLS now. PostgreSQL does not encrypt yet while a cluster is being converted.
+    pub fn enforces(&self, tls: Tls) -> bool {
+        tls == Tls::Require && !self.tls_turns
+    }
+
+    /// Returns the rules of the inventory between the built-in ones. The rules for Patroni, replication and `verify` come first, so that
+    /// the inventory cannot lock the cluster out. The defaults come last, so that the inventory can override them.
+    fn stated_hba_rules(&self, tls: Tls) -> Vec<HbaRule> {
         let mut rules = self.own_hba_rules();
         let method = self.postgresql.password_method();
         rules.extend(self.postgresql.hba.iter().map(|rule| match rule.method.strip_prefix("scram-sha-256") {
@@ -121,8 +160,7 @@ impl Cluster {
         // Clients of HAProxy have the address of a proxy.
         let nodes = self.connecting_nodes();
         rules.extend(nodes.map(|(_, network)| rule("host", "all", "all", Some(&network), method)));
-        // PostgreSQL does not encrypt yet while a cluster is being converted to TLS.
-        if self.tls == Tls::Require && !self.tls_turns {
+        if self.enforces(tls) {
             for rule in rules.iter_mut().filter(|rule| rule.kind == "host" && !rule.rejects()) {
                 "hostssl".clone_into(&mut rule.kind);
             }
@@ -131,8 +169,8 @@ impl Cluster {
     }
 
     /// Returns the rules that reject every client, while the cluster's own roles keep their logins.
-    pub fn closing_hba_lines(&self) -> Vec<String> {
-        let mut rules = self.hba_rules();
+    pub fn closing_hba_lines(&self, tls: Tls) -> Vec<String> {
+        let mut rules = self.hba_rules(tls);
         rules.truncate(self.own_hba_rules().len());
         rules.extend([rule("local", "all", "all", None, "reject"), rule("host", "all", "all", Some("all"), "reject")]);
         rules.iter().map(|rule| format!("{} {}", rule.line(), super::Standing::CLOSING_MARK)).collect()
@@ -186,6 +224,16 @@ impl Cluster {
             .filter(connects)
             .map(|node| (node, super::Network::host(node.address).to_string()))
     }
+}
+
+/// Returns the rules that decide all network logins of the superuser. `pg_hba.conf` cannot exclude a role from `all`, so they come first.
+fn superuser_rules<'a>(rules: impl Iterator<Item = &'a HbaRule>) -> Vec<HbaRule> {
+    let applies = |rule: &&HbaRule| rule.names_superuser() || (rule.rejects() && rule.roles().contains(&Name::All));
+    let network = rules.filter(|rule| rule.address.is_some()).filter(applies);
+    let mut own: Vec<HbaRule> = network.map(|rule| HbaRule { user: SUPERUSER.to_owned(), ..rule.clone() }).collect();
+    while own.pop_if(|last| last.rejects()).is_some() {}
+    own.push(rule("host", "all", SUPERUSER, Some("all"), "reject"));
+    own
 }
 
 fn rule(kind: &str, database: &str, user: &str, address: Option<&str>, method: &str) -> HbaRule {

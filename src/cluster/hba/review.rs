@@ -38,6 +38,8 @@ pub enum Fault {
     Unreachable,
     /// It is a `hostssl` rule, and TLS is off.
     NeedsTls,
+    /// It accepts connections without TLS, and TLS is required.
+    LacksTls,
 }
 
 /// A fault of one rule.
@@ -57,7 +59,7 @@ pub struct Problem {
 pub fn review(cluster: &Cluster) -> BTreeMap<usize, Problem> {
     let first = cluster.own_hba_rules().len();
     let networks = |list: &[String]| list.iter().filter_map(|text| Network::parse(text)).collect();
-    let table = Table::new(cluster.hba_rules());
+    let table = Table::of_inventory(cluster.stated_hba_rules(cluster.tls));
     let other_databases = cluster.database_nodes().filter(|node| !node.has_role(NodeRole::Proxy));
     let mut review = Review {
         cluster,
@@ -240,6 +242,8 @@ impl<'a> Review<'a> {
             };
             if rule.kind == "hostssl" && !self.has_tls {
                 self.report(index, Fault::NeedsTls, false, None);
+            } else if rule.accepts_only_plain_text() && self.cluster.tls == Tls::Require {
+                self.report(index, Fault::LacksTls, false, None);
             } else if self.table.sources[index] == Source::Unreachable {
                 if !self.rejects_other_family(rule) {
                     self.report(index, Fault::Unreachable, false, None);

@@ -127,6 +127,6 @@ struct Policy<'a> {
 
 /// Whether the node's firewalld is ours to tell, and can hold a policy.
 fn ours(node: &NodeInputs) -> bool {
-    node.inputs.cluster.firewall.mode != FirewallMode::Leave
+    node.inputs.access().firewall != FirewallMode::Leave
         && node.facts.firewalld.is_some_and(|version| version >= OLDEST)
 }

@@ -10,14 +10,14 @@ use crate::message::{Message, msg};
 /// What the hosts' firewall lets through is tried by nothing here: it is opened, or said what to open.
 pub(super) fn firewall(host: &PreflightHost<'_>) -> Finding {
     const ID: &str = "net.firewall";
-    let PreflightHost { cluster, node, survey, .. } = *host;
+    let PreflightHost { cluster, node, survey, firewall, .. } = *host;
     let openings = Openings::of(cluster, node);
     let needed = describe(&openings);
     let unmanaged = |firewall: &str| {
         Finding::ok(ID, &node.name, msg!("quorate does not manage {firewall}; your rules must allow {needed}"))
     };
     match &survey.firewall.firewalld {
-        Some(_) if cluster.firewall.mode == FirewallMode::Leave => unmanaged("firewalld"),
+        Some(_) if firewall == FirewallMode::Leave => unmanaged("firewalld"),
         Some(said) if survey.firewall.version() < Some(OLDEST) => {
             let version = if said.is_empty() { msg!("(unknown version)") } else { Message::verbatim(said) };
             let text = msg!(
@@ -35,16 +35,16 @@ pub(super) fn firewall(host: &PreflightHost<'_>) -> Finding {
                 ))
         }
         Some(version) => Finding::ok(ID, &node.name, msg!("firewalld {version}: quorate's policy allows {needed}")),
-        None if survey.firewall.ufw && cluster.firewall.mode == FirewallMode::Leave => unmanaged("ufw"),
+        None if survey.firewall.ufw && firewall == FirewallMode::Leave => unmanaged("ufw"),
         None if survey.firewall.ufw => Finding::ok(ID, &node.name, msg!("ufw: quorate's rules allow {needed}")),
-        None if cluster.firewall.mode == FirewallMode::Close && !openings.ports.is_empty() => {
+        None if firewall == FirewallMode::Close && !openings.ports.is_empty() => {
             let text = msg!(
                 "firewalld is not running; quorate's nftables rules restrict TCP {ports} to the nodes and `firewall.allow_from`",
                 ports = listed(&openings.ports)
             );
             Finding::ok(ID, &node.name, text)
         }
-        None if cluster.firewall.mode == FirewallMode::Manage && openings.etcd_metrics_port.is_some() => {
+        None if firewall == FirewallMode::Manage && openings.etcd_metrics_port.is_some() => {
             let text = msg!("no firewall is active, so any machine can read the metrics of etcd");
             Finding::degraded(ID, &node.name, text).remedy(msg!(
                 "Set `firewall: close` to restrict the metrics to `monitoring.allow_from`, or `firewall: leave` if another firewall protects the host."

@@ -4,20 +4,12 @@
 //! sample fetches, which works with every version and installation method. The names and labels are those of the exporter.
 //! The response must fit into one buffer of 16 kB.
 
-use std::sync::LazyLock;
-
 use serde::Serialize;
 
 use crate::cluster::{ClientRoute, Cluster, ComponentName};
 
 /// The connections of the endpoint. They are added to the total, so that scrapes succeed when the client ports are full.
 pub(super) const CONNECTIONS: u32 = 10;
-
-/// The build script with the exporter. The plain script must not change for it, because bundles are found by its checksum.
-pub static EXPORTER_BUILD: LazyLock<String> = LazyLock::new(|| {
-    include_str!("../../../templates/build/haproxy.sh")
-        .replace("set -- USE_OPENSSL=1 ", "set -- USE_PROMEX=1 USE_OPENSSL=1 ")
-});
 
 /// What the response may take of HAProxy's buffer, beside its headers.
 const MAX_BYTES: usize = 14_000;

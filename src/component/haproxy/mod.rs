@@ -1,14 +1,15 @@
 //! HAProxy: the routes to the leader and to the replicas, its unit, its program.
 
 mod allowlist;
+mod build;
 mod chroot;
-mod chunked;
 mod health;
 mod lifecycle;
 mod limits;
 mod metrics;
 mod named_routes;
 mod outlook;
+mod protocol;
 mod read_routes;
 mod releases;
 mod routes;
@@ -18,18 +19,19 @@ mod service;
 mod sessions;
 mod sysctl;
 
+pub use build::variant_script;
 pub use health::{PORTS, restricted_reads};
-pub use metrics::EXPORTER_BUILD;
 use std::net::IpAddr;
 
 use serde::Serialize;
 
-pub use chunked::{hosts_lack_rule, needs_chunked_rule, template_lacks_rule, unprotected_frontends};
 pub use lifecycle::{LIFECYCLE_DROP_IN, STOP_FILE, WATCHER};
 pub use limits::{Connections, Port, connections};
 pub use named_routes::{LOGIN as ROUTE_LOGIN, logins as route_logins};
 pub use outlook::emptied_routes;
+pub use protocol::asks_as_patroni_speaks;
 pub use read_routes::{check_route_ports, has_new_role};
+pub use releases::missing_workaround;
 pub use routes::{PRIMARY, routes, server_addresses};
 pub use sysctl::{SYSCTL, SYSCTL_DROP_IN};
 
@@ -38,14 +40,15 @@ use crate::cluster::{
     Cluster, ComponentName, Daemon, InstallMethod, Monitoring, NodeName, Preset, ReplicaBalance, SecretName, Tls,
 };
 use crate::component::certificates;
-use crate::component::desired::{Account, Activation, Desired, DesiredNode, File, LeftoverFile, Service};
+use crate::component::desired::{Account, Activation, DesiredNode, File, LeftoverFile, Program, Service};
 use crate::component::firewall::Traffic;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
+use crate::component::rules::Rule;
 use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout};
 use crate::component::{
-    Build, ChangeKind, Component, HealthWait, KernelFault, PreflightHost, Sensitive, Source, patroni, pgbouncer,
+    Build, ChangeKind, Component, HealthWait, KernelFault, PreflightHost, Sensitive, Source, pgbouncer,
 };
 use crate::health::{Answers, ClusterState, Evidence, Finding, Scope};
 use crate::message::{msg, phrase};
@@ -157,8 +160,7 @@ impl Render for Haproxy {
 
     fn build(&self, _: InstallMethod) -> Option<Build> {
         let smoke_test = &["sbin/haproxy", "-v"];
-        let script = include_str!("../../../templates/build/haproxy.sh");
-        Some(Build { script, from: Source::Archive, effort: 250, smoke_test })
+        Some(Build { script: build::PLAIN, from: Source::Archive, effort: 250, smoke_test })
     }
 
     fn traces(&self, _: &dyn Platform) -> Vec<LeftoverFile> {
@@ -178,6 +180,8 @@ fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String,
         node: &node.node.name,
         address: bracketed(node.node.address),
         ipv6: cluster.is_ipv6(),
+        rejects_chunked_requests: releases::CHUNK_SIZE_LOOP.is_in(version)
+            && !parts::has_patches(node, Daemon::Haproxy),
         vip: cluster.vip().map(|vip| vip.address),
         nodes: cluster.nodes.iter().map(|node| node.address).collect(),
         allow_from: &haproxy.allow_from,
@@ -252,6 +256,14 @@ fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String,
 impl Rollout for Haproxy {
     fn sensitive(&self, key: &str, from: &str, to: &str) -> Vec<Sensitive> {
         allowlist::sensitive(key, from, to)
+    }
+
+    /// The master process executes the new program, and the old workers keep their sessions.
+    fn version_reload(&self, running: &str, wanted: &Program) -> Option<&'static Rule> {
+        let from = parts::program_version(ComponentName::Haproxy, running).filter(|from| from.at_least(2, 6))?;
+        let gains_patches = wanted.has_patches() && !running.contains(parts::WITH_PATCHES);
+        let is_newer = from < wanted.version || (from == wanted.version && gains_patches);
+        rules::RULES.iter().find(|rule| rule.id == rules::UPDATE && is_newer)
     }
 
     fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
@@ -331,6 +343,7 @@ struct Configuration<'a> {
     /// The address of this node, as [`bracketed`] writes it.
     address: String,
     ipv6: bool,
+    rejects_chunked_requests: bool,
     vip: Option<IpAddr>,
     /// The addresses of all nodes, which the allowlist always admits.
     nodes: Vec<IpAddr>,
@@ -383,18 +396,4 @@ struct Unit<'a> {
     low_port: bool,
     #[serde(flatten)]
     protection: parts::Protection<'a>,
-}
-
-/// Returns whether a node's HAProxy and every Patroni agree about TLS for the health checks. They can disagree if one of the two files comes
-/// from an outdated custom template. A node without HAProxy always agrees.
-pub fn asks_as_patroni_speaks(desired: &Desired, node: &DesiredNode) -> bool {
-    fn text<'a>(node: &'a DesiredNode, path: &str) -> Option<&'a str> {
-        node.files.iter().find(|file| file.path == path).map(|file| file.content.expose())
-    }
-    let Some(checks_with_tls) = text(node, CONFIGURATION).map(|text| text.contains(" check-ssl ")) else { return true };
-    desired.nodes.values().filter_map(|node| text(node, patroni::CONFIGURATION)).all(|text| {
-        let section = text.lines().skip_while(|line| *line != "restapi:").skip(1);
-        let mut section = section.take_while(|line| !line.starts_with(char::is_alphabetic));
-        checks_with_tls == section.any(|line| line.starts_with("  certfile:"))
-    })
 }

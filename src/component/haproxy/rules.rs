@@ -6,6 +6,8 @@ use crate::component::rules::Place::{File, Program};
 use crate::component::rules::{CLIENTS_PORTS, ClientEffect, Effect, NOTHING, Rule, noticed, rule, unnoticed};
 use crate::message::phrase;
 
+/// The rule for a newer version that a reload can start.
+pub(super) const UPDATE: &str = "haproxy.update";
 /// Where the unit lies.
 const UNIT: &str = "/etc/systemd/system/haproxy.service";
 /// The effect of a restart.
@@ -52,6 +54,13 @@ pub(super) const RULES: &[Rule] = &[
     rule("haproxy.lifecycle", File(LIFECYCLE_DROP_IN), &[], Reload, NOTHING),
     rule("haproxy.unit", File(UNIT), &[], Restart, RESTARTS),
     rule("haproxy.program", Program, &[], Restart, RESTARTS),
+    rule(
+        UPDATE,
+        Program,
+        &[],
+        Reload,
+        unnoticed(phrase!("an update from HAProxy 2.6 or later is a reload, which keeps all sessions")),
+    ),
     // It asks HAProxy, so it goes live with HAProxy's files: with another statistics port either alone would cost the VIP.
     rule("haproxy.question", File("/usr/libexec/keepalived/quorate-check"), &[], Write, NOTHING),
     rule("haproxy.leader_check", File("/usr/libexec/keepalived/quorate-check-leader"), &[], Write, NOTHING),

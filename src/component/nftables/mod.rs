@@ -54,7 +54,7 @@ impl Render for Nftables {
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         let cluster = node.inputs.cluster;
         let openings = Openings::of(cluster, node.node);
-        let is_wanted = cluster.firewall.mode == FirewallMode::Close && openings.has_internal_traffic();
+        let is_wanted = node.inputs.access().firewall == FirewallMode::Close && openings.has_internal_traffic();
         if !is_wanted || node.facts.firewalld.is_some() {
             return Ok(DesiredNode::default());
         }

@@ -142,7 +142,8 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
     let at = |endpoint| cluster.address(endpoint, node.node);
     let standing = &node.facts.standing;
     let tags = &standing.applied_to(&node.node.tags);
-    let closing_rules = if standing.is_closed() { cluster.closing_hba_lines() } else { Vec::new() };
+    let tls = inputs.access().tls;
+    let closing_rules = if standing.is_closed() { cluster.closing_hba_lines(tls) } else { Vec::new() };
     let api_protection = ApiProtection::of(node.version(Daemon::Patroni));
     let context = Configuration {
         cluster: cluster.name.as_str(),
@@ -179,7 +180,7 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
         data_dir: node.postgresql_data_dir(),
         bin_dir: node.postgresql_bin_dir(),
         pgpass: passfile(node.platform),
-        hba: [closing_rules, postgresql::hba(cluster)].concat(),
+        hba: [closing_rules, postgresql::hba(cluster, tls)].concat(),
         superuser: SUPERUSER,
         superuser_password: inputs.secret(&SecretName::Superuser)?,
         replication: REPLICATION_ROLE,

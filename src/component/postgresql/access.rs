@@ -1,13 +1,14 @@
 //! The CONNECT privilege on the databases of the inventory.
 //!
-//! quorate grants it only to the owner and to the roles in `connect`. If other keys suggest that a role needs a database, a missing
-//! privilege is reported and not granted, because a DBA may have revoked it on purpose.
+//! With `connect`, only the owner and the roles that the database lists have it. If other keys suggest that a role needs a database, a
+//! missing privilege is reported and not granted, because a DBA may have revoked it on purpose.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::sql::{identifier, literal};
 use crate::cluster::hba::Name;
 use crate::cluster::{self, Cluster, ObjectName, Role, SUPERUSER};
+use crate::component::Sensitive;
 use crate::health::{Database, Finding};
 use crate::message::{Message, msg};
 
@@ -19,7 +20,11 @@ const ALL_DATA: [&str; 2] = ["pg_read_all_data", "pg_write_all_data"];
 /// The number of roles that one finding names.
 const NAMED: usize = 10;
 
-/// Returns the SQL that grants CONNECT to the roles in `connect`, and records the grants. It is empty without that key.
+/// The databases on which quorate has revoked CONNECT from PUBLIC. Members of `pg_write_all_data` must not add a row.
+pub(super) const RESTRICTED_TABLE: &str =
+    "CREATE TABLE IF NOT EXISTS quorate.restricted (name text PRIMARY KEY CHECK (session_user = 'postgres'));\n";
+
+/// Returns the SQL that restricts a database to the roles in `connect`, and records that. It is empty without that key.
 pub(super) fn grants(database: &cluster::Database) -> String {
     let name = database.name.as_str();
     let grant = |role: &str| {
@@ -33,7 +38,49 @@ pub(super) fn grants(database: &cluster::Database) -> String {
             literal(role)
         )
     };
-    listed(database).collect::<BTreeSet<_>>().into_iter().map(grant).collect()
+    let (quoted, name) = (identifier(name), literal(name));
+    let revoke = format!(
+        "INSERT INTO quorate.restricted SELECT {name} WHERE has_database_privilege('public', {name}, 'CONNECT') ON CONFLICT DO NOTHING;\n\
+         GRANT CONNECT ON DATABASE {quoted} TO {};\nREVOKE CONNECT ON DATABASE {quoted} FROM PUBLIC;\n",
+        identifier(database.owner.as_str())
+    );
+    database.connect.as_ref().map_or_default(|_| admitted(database).into_iter().map(grant).chain([revoke]).collect())
+}
+
+/// Returns the SQL that reverts the restriction of the databases that have lost `connect`. `databases` is an array constant.
+pub(super) fn reopenings(databases: &str) -> String {
+    let former = format!("FROM quorate.restricted WHERE name = ANY ({databases})");
+    format!("SELECT format('GRANT CONNECT ON DATABASE %I TO PUBLIC', name) {former}\n\\gexec\nDELETE {former};\n")
+}
+
+/// Returns the roles that the inventory admits to a database, besides its owner.
+fn admitted(database: &cluster::Database) -> BTreeSet<&str> {
+    listed(database).chain(database.grants.iter().map(|grant| grant.role.as_str())).collect()
+}
+
+/// Returns the roles that will be admitted to each database with `connect`, as JSON for `database.sql`.
+pub(super) fn admitted_roles(cluster: &Cluster) -> String {
+    let restricted = cluster.postgresql.databases.iter().filter(|database| database.connect.is_some());
+    let roles = |database: &cluster::Database| {
+        let roles = admitted(database).into_iter().chain([database.owner.as_str()]);
+        (database.name.to_string(), roles.collect::<serde_json::Value>())
+    };
+    restricted.map(roles).collect::<serde_json::Value>().to_string()
+}
+
+/// Returns each database that `connect` is about to restrict, with the roles that lose access to it.
+pub fn shut_out_roles(cluster: &Cluster, leader: &Database) -> Vec<Sensitive> {
+    let roles: BTreeMap<&str, &Role> = cluster.postgresql.roles.iter().map(|role| (role.name.as_str(), role)).collect();
+    let of_database = |database: &cluster::Database| {
+        let mut holders = admitted(database);
+        holders.insert(database.owner.as_str());
+        // The plan may add the membership that admits a role.
+        let is_shut_out = |role: &&String| with_groups(role, &roles).is_disjoint(&holders);
+        let names: Vec<String> =
+            leader.public.get(database.name.as_str())?.iter().filter(is_shut_out).cloned().collect();
+        (!names.is_empty()).then(|| Sensitive::Connect { database: database.name.to_string(), roles: names })
+    };
+    cluster.postgresql.databases.iter().filter_map(of_database).collect()
 }
 
 /// Returns the SQL that revokes the recorded grants which this run has not repeated. `databases` is an array constant.
@@ -50,9 +97,12 @@ fn listed(database: &cluster::Database) -> impl Iterator<Item = &str> {
     database.connect.iter().flatten().map(ObjectName::as_str)
 }
 
-/// Describes the roles in `connect` that lack the privilege. `quorate apply` grants it.
-pub(super) fn missing_grants(wanted: &cluster::Database, leader: &Database) -> Option<Message> {
+/// Describes how the privilege differs from `connect`. `quorate apply` corrects it.
+pub(super) fn deviation(wanted: &cluster::Database, leader: &Database) -> Option<Message> {
     let name = wanted.name.as_str();
+    if leader.public.contains_key(name) {
+        return Some(msg!("every role can connect to database {name}, although it has `connect`"));
+    }
     let roles: Vec<&str> =
         listed(wanted).filter(|role| *role != SUPERUSER && !leader.may_connect(role, name)).take(NAMED).collect();
     (!roles.is_empty()).then(|| msg!("database {name} does not grant CONNECT to {roles}", roles = roles.join(", ")))

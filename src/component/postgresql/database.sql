@@ -1,7 +1,7 @@
 -- What a PostgreSQL says of itself: a row for each fact, its kind first. `health/database.rs` reads it. Every name is qualified and every
 -- session setting our own: what a role or database was given by ALTER … SET must not change the answer.
 -- Each row is JSON: a role may give itself settings, and with a line's end in one it would else say what it likes.
--- `deviation.rs` prepends the statement that sets the variables `roles` and `databases`.
+-- `deviation.rs` prepends the statement that sets the variables `roles`, `databases` and `admitted`.
 SET statement_timeout = 3000;
 -- Operators have no qualified names, and others may have made some with the same signs.
 SET search_path = pg_catalog;
@@ -66,6 +66,15 @@ SELECT json_build_array('restricted', datname, ARRAY(
             UNION SELECT member FROM pg_auth_members JOIN holder ON roleid = id)
         SELECT pg_get_userbyid(id) FROM holder WHERE has_database_privilege(id, d.oid, 'CONNECT')))
     FROM pg_database d WHERE datname = ANY (:'databases') AND NOT has_database_privilege('public', oid, 'CONNECT');
+-- The databases with `connect` that still grant CONNECT to PUBLIC, each with the roles that depend on that grant.
+SELECT json_build_array('public', datname, ARRAY(
+        WITH holder AS MATERIALIZED (SELECT oid FROM pg_authid WHERE admitted ? rolname::text
+            UNION SELECT grantee FROM aclexplode(datacl) WHERE privilege_type = 'CONNECT' AND grantee <> 0)
+        SELECT rolname FROM pg_authid r WHERE rolcanlogin AND NOT rolsuper
+            AND rolname NOT IN ('replicator', 'rewind_user', 'quorate_probe', 'quorate_pooler', 'quorate_exporter')
+            AND NOT EXISTS (SELECT FROM holder WHERE pg_has_role(r.oid, holder.oid, 'USAGE')) ORDER BY 1))
+    FROM pg_database JOIN jsonb_each(:'admitted') wanted (name, admitted) ON name = datname
+    WHERE has_database_privilege('public', oid, 'CONNECT');
 RESET jit;
 -- The columns of the locale provider differ between the versions.
 SELECT json_build_array('locale', datname, pg_encoding_to_char(encoding), datcollate, datctype,

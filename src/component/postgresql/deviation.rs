@@ -190,9 +190,10 @@ pub(super) fn objects(cluster: &Cluster) -> String {
     let of_slots = postgresql.slots.iter().filter_map(|slot| Some(&slot.decoding.as_ref()?.database));
     let databases = postgresql.databases.iter().map(|database| &database.name).chain(of_slots);
     format!(
-        "SET standard_conforming_strings = on;\nSELECT {} AS roles, {} AS databases \\gset\n",
+        "SET standard_conforming_strings = on;\nSELECT {} AS roles, {} AS databases, {} AS admitted \\gset\n",
         sql::array(expected(cluster).into_iter().map(|(name, _)| name)),
-        sql::array(databases.map(ObjectName::as_str))
+        sql::array(databases.map(ObjectName::as_str)),
+        sql::literal(&super::access::admitted_roles(cluster))
     )
 }
 

@@ -59,7 +59,7 @@ pub fn failures(cluster: &Cluster, database: &Database) -> BTreeMap<String, Mess
             found.insert(Object::Database(name).key(), closed(name));
         } else if database.closed_to_owner.contains(name) {
             found.insert(Object::Database(name).key(), msg!("database {name} does not grant CONNECT to its owner"));
-        } else if let Some(text) = access::missing_grants(wanted, database) {
+        } else if let Some(text) = access::deviation(wanted, database) {
             found.insert(Object::Database(name).key(), text);
         }
     }

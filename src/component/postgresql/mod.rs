@@ -28,6 +28,7 @@ mod tablespaces;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+pub use access::shut_out_roles;
 pub use assumed::assumed_server;
 pub use deviation::{Deviation, deviations, login_rules, wrong_roles};
 pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_after_installation, lost_by_copy, lost_by_promotion};
@@ -37,7 +38,7 @@ pub use logins::{compare_passwords, explain_symptoms, failures as login_failures
 pub use managed::{ExtensionUse, ManagedExtension, managed_extensions, retain_parameters, retained_extensions};
 pub use object::Object;
 pub use rehearsal::{Changes, rehearsal};
-pub use roles::{PROBE_TABLE, is_own_role, roles, roles_sql};
+pub use roles::{PROBE_TABLE, is_own_role, lock_sql, roles, roles_sql, terminate_sql};
 pub use rules::ORDERED;
 pub use sessions::SESSION_LIMITS;
 pub use shown::{KEY_PAIR, certificates, foreign_certificate, users_key_pair};
@@ -337,8 +338,8 @@ pub fn as_applied(
 }
 
 /// Returns the lines of `pg_hba.conf`.
-pub fn hba(cluster: &Cluster) -> Vec<String> {
-    cluster.hba_rules().iter().map(HbaRule::line).collect()
+pub fn hba(cluster: &Cluster, tls: crate::cluster::Tls) -> Vec<String> {
+    cluster.hba_rules(tls).iter().map(HbaRule::line).collect()
 }
 
 /// The PostgreSQL project's archive, where the packages come from there.

@@ -46,7 +46,7 @@ impl Render for Ufw {
     /// Installs nothing where ufw is off, or left to the operator.
     fn desired(&self, node: &NodeInputs<'_>, templates: &Templates) -> Result<DesiredNode, RenderError> {
         let cluster = node.inputs.cluster;
-        if !node.facts.ufw || cluster.firewall.mode == FirewallMode::Leave {
+        if !node.facts.ufw || node.inputs.access().firewall == FirewallMode::Leave {
             return Ok(DesiredNode::default());
         }
         let mut openings = Openings::of(cluster, node.node);

@@ -62,7 +62,7 @@ fn cause(context: &Context<'_>, written: &Written<'_>) -> Option<Cause> {
             Cause::Without("monitoring.postgres_exporter")
         }
         "etcd.auth" if cluster.tls == Tls::Off => with("tls: off"),
-        "firewall.allow_from" if cluster.firewall.mode == FirewallMode::Leave => with("mode: leave"),
+        "firewall.allow_from" if cluster.firewall.mode == Some(FirewallMode::Leave) => with("mode: leave"),
         "haproxy.routes[].fallback" if read(Some(written.section), "to") == Some(Readers::Any) => with("to: any"),
         "backup.host_key" | "secrets.backup_key" if !matches!(repository, Some(Repository::Server(_))) => {
             Cause::Without("repository: sftp://…")

@@ -62,9 +62,16 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
     optional(
         "protect",
         Kind::Bool,
-        "no",
         "yes",
-        "Makes `apply` and `rollback` refuse a plan that disables or weakens backups, TLS, the firewall, the durability of commits or the standby site, unless you pass `--remove-protection`. Removing the key needs that option too. `quorate init` sets it.",
+        "yes",
+        "Has no effect. `apply` and `rollback` always need `--remove-protection` for a plan that [removes protection](../guides/change.md#remove-protection).",
+    ),
+    optional(
+        "templates",
+        Kind::Text(Word::Path),
+        "(none)",
+        "templates",
+        "The directory with your [overrides of the built-in templates](../guides/change.md#override-a-template). A relative path starts at the inventory's directory. The option `--templates` takes precedence.",
     ),
     optional(
         "durability",
@@ -76,8 +83,8 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
     optional(
         "tls",
         choice!(Tls),
+        "(`require`; an installed cluster keeps its mode)",
         "allow",
-        "require",
         "Controls TLS between the components and for clients. `allow`: etcd requires client certificates, Patroni's REST API uses HTTPS, and PostgreSQL clients may use TLS. `require`: as `allow`, but PostgreSQL clients must use TLS. `off`: nothing is encrypted, and anyone who can reach etcd's port can change the cluster's configuration. `tls` can be changed on a running cluster.",
     ),
     optional(
@@ -91,7 +98,7 @@ pub(in crate::inventory) const INVENTORY: &[Field] = &[
         key: "firewall",
         kind: Kind::Short("mode", Firewall::KEYS),
         required: false,
-        default: "manage",
+        default: "(`close`; an installed cluster keeps its mode)",
         example: "close",
         doc: Doc::English(
             "Controls access to the etcd, Patroni and PostgreSQL ports of the nodes. Write a firewall mode, or a mapping with `mode` and `allow_from`.",
@@ -192,8 +199,8 @@ keys!(Vip {
 keys!(Firewall {
     mode: optional(
         choice!(FirewallMode),
+        "(`close`; an installed cluster keeps its mode)",
         "manage",
-        "close",
         "How quorate configures the firewall of each host. `manage`: if firewalld or ufw is running, quorate opens the ports between the nodes and the HAProxy ports for clients; a host without a firewall stays open. `close`: as `manage`, and on a host without firewalld, nftables rules restrict the etcd, Patroni and PostgreSQL ports to the nodes and `allow_from`. `leave`: quorate does not configure the firewall, and you must open the ports yourself.",
     ),
     allow_from: optional(

@@ -22,6 +22,12 @@ keys!(Pgbouncer {
         "session",
         "How long a client keeps a server connection. `transaction`: until the transaction ends, so a switchover only delays the client. `session`: until the client disconnects, so session state works, but a switchover disconnects the client.",
     ),
+    reset: optional(
+        Kind::Bool,
+        "on",
+        "off",
+        "Resets the session state after each transaction. With `off`, the settings, the role, the temporary tables and the advisory locks of one client [reach the next client](../guides/pooling.md#session-state) of the same role and database.",
+    ),
     primary_port: optional(PORT, "6432", "16432", "The pooled port that routes to the leader."),
     replica_port: optional(PORT, "6433", "16433", "The pooled port that routes to the replicas."),
     pool_size: optional(

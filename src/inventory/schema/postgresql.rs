@@ -93,6 +93,12 @@ keys!(Postgresql {
         "[{name: app}]",
         "The roles that quorate creates. See [roles and databases](../guides/roles-and-databases.md)."
     ),
+    unmanaged_roles: optional(
+        Kind::List(&Kind::Text(Word::Object)),
+        "[]",
+        "[legacy]",
+        "The roles that quorate stops managing, and leaves as they are. Any other role that you remove from `roles` loses its login and its sessions."
+    ),
     databases: optional(
         Kind::List(&Kind::Short("name", Database::KEYS)),
         "[]",
@@ -201,9 +207,9 @@ keys!(Database {
     ),
     connect: optional(
         Kind::List(&Kind::Text(Word::Object)),
-        "(not managed)",
+        "(every role)",
         "[app]",
-        "The roles that quorate grants `CONNECT` on the database, besides its owner. They need it if you revoke `CONNECT` from `PUBLIC`. A role that you remove from this list loses the grant.",
+        "The roles that may connect to the database, with their members. quorate revokes `CONNECT` from `PUBLIC`, and grants it to these roles, the owner and the roles in `grants`. Without the key, every role may connect.",
     ),
     grants: optional(
         Kind::List(&Kind::Short("role", crate::cluster::Grant::KEYS)),

@@ -52,9 +52,6 @@ pub(super) fn describe(
         let change = arrow(&one.name, Some(one.from.english()), Some(one.to.english()));
         msg!("reverts ALTER SYSTEM on {node}: {change}", node = one.node)
     }));
-    if situation.cluster.protect && !situation.was_protected() {
-        lines.push(msg!("sets `protect: true`: a plan that removes protection then needs `--remove-protection`"));
-    }
     distinct(lines)
 }
 
@@ -106,7 +103,7 @@ fn with_feature(cluster: &Cluster, edit: &Edit) -> Vec<Message> {
         {
             msg!("makes commits wait while no standby is available")
         }
-        "firewall.mode" if cluster.firewall.mode == FirewallMode::Close => msg!("enables the firewall"),
+        "firewall.mode" if cluster.firewall.mode == Some(FirewallMode::Close) => msg!("enables the firewall"),
         "firewall.mode" if was(FirewallMode::Close.as_str()) => msg!("disables the firewall"),
         Monitoring::KEY if edit.from.is_none() => msg!("enables metrics"),
         Monitoring::KEY if edit.to.is_none() => msg!("disables metrics"),

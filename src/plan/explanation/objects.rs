@@ -87,6 +87,11 @@ impl Description {
                 let lost = from.into_iter().filter(|group| !to.contains(group));
                 self.effects.extend(lost.map(|group| msg!("{object} loses the privileges of {group}")));
             }
+            "connect" => {
+                let [from, to] = edit.lists();
+                let lost = from.into_iter().filter(|role| !to.contains(role));
+                self.effects.extend(lost.map(|role| msg!("{role} loses its CONNECT privilege on {object}")));
+            }
             "login" | "extensions" => {}
             _ if name != key => self.effects.push(msg!("new sessions of {object} start with the new value of {name}")),
             _ => self.effects.push(msg!("the new value of `{key}` applies to {object}")),

@@ -27,7 +27,7 @@ use std::collections::BTreeMap;
 
 use super::admission::Command;
 use super::{Hosts, Plan, host};
-use crate::cluster::{Cluster, Node, NodeName, NodeRole};
+use crate::cluster::{AccessModes, Cluster, Node, NodeName, NodeRole};
 use crate::component::{self, Desired, PreflightHost};
 use crate::health::{ClusterState, Finding, Level, Survey};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
@@ -101,6 +101,7 @@ impl Preflight<'_> {
                 cluster: self.cluster,
                 node,
                 survey,
+                firewall: self.desired.map_or(self.cluster.access_modes(AccessModes::NEW), |all| all.access).firewall,
                 settings: self.desired.map(|desired| &desired.dcs),
                 is_announced: self.cluster_state.is_some_and(|cluster_state| cluster_state.vip_holder.is_some()),
                 checksums: self.hosts.get(&node.name).and_then(|host| Some(&host.state.as_ref()?.sums)),

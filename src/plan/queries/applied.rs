@@ -28,8 +28,10 @@ pub struct Applied {
     pub extensions: Vec<crate::component::postgresql::ManagedExtension>,
     /// The text of its inventory.
     pub inventory: String,
-    /// The value of the inventory key `protect`.
-    pub protect: bool,
+    /// The modes of `tls` and `firewall`. Earlier releases did not record them.
+    pub access: Option<crate::cluster::AccessModes>,
+    /// The roles that have lost their login in this generation or an earlier one.
+    pub disabled_roles: BTreeSet<String>,
 }
 
 impl Applied {
@@ -64,6 +66,10 @@ pub(super) fn applied<'a>(text: &impl Fn(&str) -> &'a str, generation: Option<&s
         extensions: serde_json::from_value(record.get("extensions").cloned().unwrap_or_default()).unwrap_or_default(),
         salt: record.get("salt").and_then(Value::as_str).unwrap_or_default().to_owned(),
         inventory: text("inventory").to_owned(),
-        protect: record.get("protect") == Some(&Value::Bool(true)),
+        access: crate::cluster::AccessModes::of_record(&record),
+        disabled_roles: record
+            .get("disabled_roles")
+            .and_then(|names| serde_json::from_value(names.clone()).ok())
+            .unwrap_or_default(),
     })
 }

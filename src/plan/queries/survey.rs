@@ -27,7 +27,7 @@ pub fn args(cluster: &Cluster, node: &Node) -> Vec<String> {
     let others = crate::plan::versions::other_packages(cluster, node).into_iter().map(|(_, package)| package);
     let mut args = vec![
         cluster.vip_of(node).map_or_default(|vip| vip.address.to_string()),
-        cluster.firewall.mode.to_string(),
+        cluster.access_modes(crate::cluster::AccessModes::NEW).firewall.to_string(),
         watchdog.to_owned(),
         daemons.flat_map(platform::main_packages).map(str::to_owned).chain(others).collect::<Vec<_>>().join(" "),
     ];

@@ -20,8 +20,8 @@ use crate::plan::{
 pub(super) fn of(situation: PlanInputs<'_>, plan: &Plan, salted: &impl Fn(&str) -> String) -> BTreeMap<String, Seen> {
     // The inventory's text has its own checksum.
     let PlanInputs { cluster: _, desired, hosts, cluster_state } = situation;
-    // The extensions show in the packages, in the dynamic configuration and in the actions.
-    let Desired { nodes, dcs, hba, roles, extensions: _ } = desired;
+    // The extensions and the access modes show in the packages, in the files, in the dynamic configuration and in the actions.
+    let Desired { nodes, dcs, hba, roles, extensions: _, access: _ } = desired;
     let mut places: BTreeMap<String, Seen> = BTreeMap::new();
     let mut add = |place: &str, subject: &str, value: Value| {
         places.entry(place.to_owned()).or_default().insert(subject.to_owned(), salted(&value.to_string()));
@@ -154,9 +154,19 @@ fn observed(node: &ObservedNode) -> Value {
     let entries: BTreeMap<_, _> = entries.iter().map(|(path, found)| (path, entry(found))).collect();
     let units: BTreeMap<_, _> = units.iter().map(|(name, found)| (name, unit(found))).collect();
     let applied = applied.as_ref().map(
-        |Applied { generation, step, build, sums, settings, roles, salt, extensions: _, inventory: _, protect: _ }| {
-            json!([generation, step, build, sums, settings, roles, salt])
-        },
+        |Applied {
+             generation,
+             step,
+             build,
+             sums,
+             settings,
+             roles,
+             salt,
+             extensions: _,
+             inventory: _,
+             access: _,
+             disabled_roles: _,
+         }| { json!([generation, step, build, sums, settings, roles, salt]) },
     );
     json!([
         [entries, units],

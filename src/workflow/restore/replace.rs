@@ -137,7 +137,10 @@ impl Stage<Restore> for PromoteCopy {
         let pending = postgresql::pending_tablespaces(session.cluster, &run.observation.cluster_state);
         let named = roles.keys().filter(|key| !pending.contains(*key)).cloned().collect();
         let grants = postgresql::grants_sql(session.cluster, &named, None);
-        let roles_sql = [postgresql::roles_sql(roles, &named).expose(), &grants].concat().into();
+        // The restored data may be older than the removal of a role.
+        let locks = postgresql::lock_sql(&run.observation.situation(run.context).disabled_roles());
+        let roles_sql =
+            [postgresql::roles_sql(session.cluster, roles, &named).expose(), &locks, &grants].concat().into();
         let promote = RestoreStep::Promote { time: restore.copy()?.time.clone(), roles_sql };
         query(session, leader(restore, session)?, phrase!("ending recovery of the new data"), &promote).await
     }

@@ -20,7 +20,7 @@ pub(crate) fn come_and_go() {
     join(&mut stage, &five);
     leave(&mut stage, &five);
     // The others say to whoever asks that it is a member no more; then they do not even let it ask.
-    stage.set("firewall", Value::Null);
+    stage.set("firewall", json!("manage"));
     stage.run(APPLY).exits(0);
     let lost = replace(&mut stage, &five);
     stage.set("firewall", json!("close"));

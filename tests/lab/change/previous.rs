@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::json;
 
 use super::stage::{NODES, Stage};
-use super::workload::until_true;
+use super::workload::{background, until_true};
 use crate::base::{Base, hosts_with_packages};
 use crate::harness::{Run, lock};
 
@@ -135,6 +135,51 @@ pub(crate) fn updates_to_patroni_5_and_back() {
     stage.down();
 }
 
+fn omit_access_modes(stage: &mut Stage) {
+    stage.set("tls", json!(null));
+    stage.set("firewall", json!(null));
+}
+
+/// The update restricts `connect`, resets the pools and replaces HAProxy. It keeps the modes that the inventory omits.
+pub(crate) fn updates_without_rejecting_admitted_clients() {
+    let mut stage = with_pooler_and_backups("access-release");
+    omit_access_modes(&mut stage);
+    let reader = json!({"name": "app", "owner": "app", "connect": ["lab"]});
+    stage.set("postgresql.databases", json!([{"name": "lab", "owner": "lab", "connect": []}, reader]));
+    install(&mut stage, &released_binary());
+    let plan = stage.run(&["plan"]).exits(0).out;
+    assert!(plan.contains("can no longer connect to database lab: app") && !plan.contains("database app:"), "{plan}");
+
+    let busy = |arguments: &str| {
+        let script = "echo 'SELECT 1' | PGSSLMODE=disable pgbench -n -f - -M prepared -c 2 -R 20 -T 3000";
+        background(&stage, &format!("{script} {arguments} >/dev/null; echo $?"))
+    };
+    let clients = ["-p 6432 lab", "-p 6432 -C app", "-p 5000 -C app"].map(busy);
+    let (writer, apply) = (stage.writer(), ["apply", "--yes"]);
+    let mark = writer.good();
+    Run::of(&mut stage.command_on(&stage.written("inventory"), &apply)).exits(0);
+    writer.since(mark).assert_uninterrupted();
+    for client in clients {
+        // pgbench takes this signal for the end of its time.
+        stage
+            .outside(Path::new("/"), &["pkill", "-ALRM", "-x", "pgbench", "-g", &client.group()])
+            .status()
+            .expect("pkill");
+        assert_eq!(client.output(), "0");
+    }
+    for node in NODES {
+        stage.root(node, "test ! -e /etc/quorate/firewall.nft");
+        assert!(stage.root(node, "readlink /proc/$(systemctl show -P MainPID haproxy)/exe").contains("+deb13u"));
+    }
+    stage.run(&["plan", "--exit-code"]).exits(0);
+
+    // The former default of Debian 12, RHEL 8 and Ubuntu 22.04 is replaced by a reload too.
+    stage.set("haproxy.version", json!("2.6.12"));
+    stage.run(&apply).exits(0);
+    stage.set("haproxy.version", json!(null));
+    update(stage, 0);
+}
+
 /// The first release with PgBouncer.
 pub(crate) fn updates_a_pooled_cluster() {
     install_and_update(with_pooler_and_backups("pooled-release"), &release("e02e7eda", "QUORATE_LAB_POOLED"), 0);
@@ -154,6 +199,7 @@ pub(crate) fn updates_a_cluster_without_tls() {
     let (inventory, mut secrets) = stage.remembered();
     secrets.remove("certificates");
     stage.restore((inventory, secrets));
+    omit_access_modes(&mut stage);
     for node in NODES {
         // That release refuses Debian's unit even if it runs no server.
         stage.root(node, "systemctl disable --now postgresql.service");

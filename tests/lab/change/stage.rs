@@ -29,7 +29,12 @@ pub(crate) struct Stage {
     pids: BTreeMap<String, String>,
     inventory: Value,
     secrets: BTreeMap<String, String>,
+    /// Whether the test has set one of the [`PROTECTING_KEYS`].
+    may_remove_protection: bool,
 }
+
+/// After a test has changed one of these, `apply` and `rollback` get `--remove-protection`. Other tests fail on a reported loss.
+const PROTECTING_KEYS: &str = "backup tls firewall durability site etcd.auth allow_from synchronous_ archive_ ssl";
 
 impl Stage {
     /// Boots a copy of the default cluster.
@@ -112,7 +117,14 @@ impl Stage {
         let pids = lab.pids();
         let inventory = serde_yaml::from_str(&read("inventory.yml")).expect("the lab's inventory");
         let secrets = serde_yaml::from_str(&read("inventory.secrets.yml")).expect("the lab's secrets");
-        let stage = Self { lab, work: tempfile::tempdir().expect("a folder"), pids, inventory, secrets };
+        let stage = Self {
+            lab,
+            work: tempfile::tempdir().expect("a folder"),
+            pids,
+            inventory,
+            secrets,
+            may_remove_protection: false,
+        };
         fs::create_dir(stage.templates()).expect("a folder");
         stage
     }
@@ -129,6 +141,9 @@ impl Stage {
     /// Adds the clients' roles and databases to a lab's inventory, without applying it.
     pub(crate) fn for_clients(lab: Lab) -> Self {
         let mut stage = Self::of(lab);
+        // The safety checks connect to each PostgreSQL from outside, and several clients have no TLS.
+        stage.set("tls", json!("allow"));
+        stage.set("firewall", json!("manage"));
         // `lab` is the clients' role; the probe among them asks each PostgreSQL itself, from the lab's own bridge.
         stage.set("postgresql.roles", json!([{"name": "lab"}, {"name": "app"}]));
         stage.set("postgresql.databases", json!([{"name": "lab", "owner": "lab"}, {"name": "app", "owner": "app"}]));
@@ -169,6 +184,8 @@ impl Stage {
 
     /// Sets a key of the inventory, `part.key`; a null takes it out.
     pub(crate) fn set(&mut self, key: &str, value: Value) {
+        let written = format!("{key} {value}");
+        self.may_remove_protection |= PROTECTING_KEYS.split(' ').any(|word| written.contains(word));
         let (parents, last) =
             key.rsplit_once('.').map_or((Vec::new(), key), |(all, last)| (all.split('.').collect(), last));
         let mut at = &mut self.inventory;
@@ -258,7 +275,11 @@ impl Stage {
 
     /// The binary with a verb, not yet started, on the inventory as it is now.
     pub(crate) fn command(&self, verb: &[&str]) -> Command {
-        self.command_on(&self.written("inventory"), verb)
+        const OPTION: &str = "--remove-protection";
+        let mut command = self.command_on(&self.written("inventory"), verb);
+        let applies = matches!(verb.first(), Some(&("apply" | "rollback")));
+        command.args((self.may_remove_protection && applies && !verb.contains(&OPTION)).then_some(OPTION));
+        command
     }
 
     /// The same on another inventory.

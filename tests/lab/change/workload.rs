@@ -32,6 +32,11 @@ impl Background {
         output.trim().to_owned()
     }
 
+    /// Returns the id of its process group.
+    pub(crate) fn group(&self) -> String {
+        self.0.id().to_string()
+    }
+
     /// Sends a signal to all its processes.
     pub(crate) fn signal(&self, name: &str) {
         Run::of(Command::new("kill").args(["-s", name, "--", &format!("-{}", self.0.id())]));

@@ -89,7 +89,7 @@ fn key() -> String {
         method: InstallMethod::Source,
         version,
         interpreter: None,
-        root: "/opt/quorate/haproxy-3.0.11".to_owned(),
+        root: "/opt/quorate/haproxy-3.0.11+deb13u6".to_owned(),
         links: Vec::new(),
     };
     let os =
@@ -265,7 +265,10 @@ pub(super) fn on_every_host(bench: &Bench) {
     let here: Vec<PathBuf> = files(&variant.path("cache"));
     assert!(here.iter().all(|path| path.to_string_lossy().contains("/built/")), "this machine downloaded: {here:?}");
     for node in NODES {
-        assert_eq!(bench.root(node, "cat /opt/quorate/haproxy-3.0.11/.quorate-build").trim(), "debian-13-amd64");
+        assert_eq!(
+            bench.root(node, "cat /opt/quorate/haproxy-3.0.11+deb13u6/.quorate-build").trim(),
+            "debian-13-amd64"
+        );
         assert_eq!(bench.root(node, "ls -d /run/quorate-ca 2>/dev/null; echo").trim(), "");
     }
 }

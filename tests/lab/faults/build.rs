@@ -202,7 +202,7 @@ chmod 755 /usr/sbin/strip"#;
     let builds = bench.root("db01", "cat /run/build-invocations");
     assert!(builds.lines().count() == 1 && builds.contains(JOB), "{builds}");
     assert_eq!(invocation(), "");
-    bench.root("db01", "test ! -e /var/lib/quorate/jobs && ! ls -d /var/tmp/quorate-build-* && /opt/quorate/haproxy-3.0.11/sbin/haproxy -v");
+    bench.root("db01", "test ! -e /var/lib/quorate/jobs && ! ls -d /var/tmp/quorate-build-* && /opt/quorate/haproxy-3.0.11+deb13u6/sbin/haproxy -v");
 }
 
 /// Whether a difference is a file of a package on the build host, what packages keep about themselves, or the account that builds and

@@ -36,6 +36,11 @@ fn update_to_patroni_5_and_back() {
 }
 
 #[test]
+fn update_for_admitted_clients() {
+    crate::change::previous::updates_without_rejecting_admitted_clients();
+}
+
+#[test]
 fn update_of_a_pooled_cluster() {
     crate::change::previous::updates_a_pooled_cluster();
 }

@@ -3,11 +3,22 @@
 use crate::base::Base;
 use crate::change::scenario::parts;
 use crate::change::stage::Stage;
-use crate::change::{company, encryption, guarded, logins, rare, rows, strangers, table, ufw};
+use crate::change::{admitted, company, encryption, guarded, logins, rare, rows, strangers, table, ufw};
 
 #[test]
 fn tls_changes() {
     Stage::copy("tls").play(parts![encryption::patroni_turned, encryption::replaced, encryption::turned_off_and_on]);
+}
+
+#[test]
+fn admitted_clients() {
+    Stage::copy("admitted").play(parts![
+        admitted::superuser,
+        admitted::connect,
+        admitted::removed_roles,
+        admitted::pooled_state,
+        admitted::required_tls
+    ]);
 }
 
 #[test]

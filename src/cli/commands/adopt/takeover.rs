@@ -37,7 +37,7 @@ pub(super) struct Takeover {
     /// Accept a loss that `adopt inspect` has reported, or continue even if this check fails (can be repeated)
     #[arg(long, value_name = "CHECK", value_parser = ignorable(), hide_possible_values = true)]
     ignore: Vec<String>,
-    /// Allow a final plan that disables or weakens backups, TLS, the firewall or durability, although `protect: true` is set
+    /// Allow a final plan that disables or weakens backups, TLS, the firewall or durability
     #[arg(long, requires = "finish")]
     remove_protection: bool,
     #[command(flatten)]
@@ -123,6 +123,8 @@ pub(super) fn run(context: &Context, options: &Takeover) -> Result<ExitCode, Fai
     };
     let words = goal.command().as_str();
     let mut input = RunInput::read(context, words, options.ignore.iter().cloned().collect())?;
+    // The existing clients may connect directly.
+    input.cluster.firewall.mode.get_or_insert(quorate::cluster::FirewallMode::Manage);
     input.use_bundle(context, options.source.open(context)?);
     input.skip = options.skip.clone();
     context.begin_json("adopt")?;

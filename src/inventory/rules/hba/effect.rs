@@ -1,6 +1,6 @@
 //! Reports the problems that [`review`] finds in the effect of `postgresql.hba`.
 
-use crate::cluster::hba::{Fault, Name, Problem, review};
+use crate::cluster::hba::{Fault, Problem, review};
 use crate::cluster::{Cluster, HbaRule, NodeRole};
 use crate::inventory::diagnostic::{Code, Diagnostic};
 use crate::inventory::rules::Context;
@@ -44,6 +44,10 @@ fn unused(cluster: &Cluster, rule: &HbaRule, span: Span, problem: &Problem) -> O
             msg!("A `hostssl` rule requires TLS, but the inventory has `tls: off`."),
             msg!("Set `tls: allow`, or remove the rule."),
         ),
+        (Fault::LacksTls, _) => (
+            msg!("A `hostnossl` rule matches connections without TLS, but the inventory has `tls: require`."),
+            msg!("Set `tls: allow`, or remove the rule."),
+        ),
         (Fault::Unreachable, _) if cluster.is_ipv6() => (
             msg!("PostgreSQL listens only on the node's IPv6 address and on its Unix-domain socket."),
             msg!(
@@ -81,14 +85,7 @@ fn by_address(cluster: &Cluster, rule: &HbaRule, span: Span, problem: &Problem) 
         HbaRule { address: Some("samenet".to_owned()), method: rule.method_name().to_owned(), ..rule.clone() };
     let for_nodes = format!("{for_nodes}{}", if rule.options().is_empty() { "" } else { " ..." });
     let setting = allowlist_setting(&list);
-    // The inventory's rules come before the one that keeps the superuser off the network.
-    let restrict = if rule.roles().contains(&Name::All) {
-        msg!(
-            "Write the rule as `{for_nodes}`, put it after `host all postgres all reject`, and restrict client addresses with `{setting}`."
-        )
-    } else {
-        msg!("Write the rule as `{for_nodes}`, and restrict client addresses with `{setting}`.")
-    };
+    let restrict = msg!("Write the rule as `{for_nodes}`, and restrict client addresses with `{setting}`.");
     let or_direct =
         msg!("If the rule's clients connect to a node directly, add `firewall: {{allow_from: {list}}}` instead.");
     let accept = Message::sentences([restrict.clone()].into_iter().chain(network.map(|_| or_direct.clone())));

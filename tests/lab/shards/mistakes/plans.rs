@@ -20,9 +20,6 @@ fn plans() {
     stage.set("haproxy.allow_from", json!([subnet(&stage), "10.20.0.0/16"]));
     with_backups(&mut stage);
     stage.wait_until_healthy();
-    // The key alone takes no action, but the cluster must remember it.
-    stage.set("protect", json!(true));
-    assert!(stage.run(APPLY).exits(0).err.contains("recorded the current state"));
     stage.play(parts![ordinary_changes, refusals, manual_changes, sessions_survive_a_new_port, stages]);
 }
 
@@ -115,23 +112,21 @@ fn sessions_survive_a_new_port(stage: &mut Stage) {
 
 #[track_caller]
 fn is_refused(stage: &Stage, command: &[&str], kinds: &str) {
-    let refused = stage.run(command).exits(5);
+    let refused = crate::harness::Run::of(&mut stage.command_on(&stage.written("inventory"), command)).exits(5);
     assert!(refused.err.contains(&format!("refusing to remove protection ({kinds})")), "{}", refused.err);
     assert!(refused.err.contains(WARNING), "{}", refused.err);
 }
 
 fn refusals(stage: &mut Stage) {
     let current = stage.remembered();
-    // An old copy of the inventory lacks the key, and then also the backups.
-    stage.set("protect", Value::Null);
-    is_refused(stage, APPLY, "protect");
+    // An old copy of the inventory lacks the backups.
     stage.set("backup", Value::Null);
-    is_refused(stage, &["apply", "--max-impact", "reload"], "backups, protect");
+    is_refused(stage, &["apply", "--max-impact", "reload"], "backups");
     let file = stage.work().join("old.plan").display().to_string();
     let plan = stage.run(&["plan", "--json", "-o", &file]).exits(0);
     assert_eq!(plan.records("protection")[0]["kind"], "backups");
     assert_eq!(plan.records("summary")[0]["needs_remove_protection"], true);
-    is_refused(stage, &["apply", &file], "backups, protect");
+    is_refused(stage, &["apply", &file], "backups");
     stage.restore(current);
     let generations = stage.run(&["history", "--json"]).exits(0).records("generations");
     let oldest = generations[0]["kept"][0].to_string();
@@ -148,9 +143,4 @@ fn stages(stage: &mut Stage) {
     assert!(stage.run(&["apply", &file, "--remove-protection"]).exits(0).err.contains("more stages"));
     is_refused(stage, APPLY, "tls");
     eprintln!("{}", stage.run(&["apply", "--yes", "--remove-protection"]).exits(0).err);
-    // Without the key, scripts need no option.
-    stage.set("protect", Value::Null);
-    stage.run(&["apply", "--remove-protection"]).exits(0);
-    stage.set("backup", Value::Null);
-    assert!(stage.run(&["apply", "--max-impact", "reload"]).exits(0).err.contains("disables backups"));
 }

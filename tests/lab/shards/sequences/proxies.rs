@@ -85,9 +85,10 @@ fn http_ports_and_stops() {
     Stage::copy("proxy-stops").play(parts![chunked_requests, stopped_haproxy, unwatched_processes]);
 }
 
-/// Every HTTP port closes the connection of a chunked request, and answers the same request without that header.
+/// In a version with the bug, every HTTP port closes the connection of a chunked request, and answers the same request without that header.
 fn chunked_requests(stage: &mut Stage) {
     let address = stage.address("db01");
+    stage.set("haproxy.version", json!("3.0.11"));
     stage.set("haproxy.health_port", json!(8404));
     stage.set("monitoring.allow_from", json!([address]));
     stage.run(APPLY).exits(0);
@@ -110,13 +111,6 @@ fn chunked_requests(stage: &mut Stage) {
     }
     let login = format!("printf %s 'quorate:{}' | base64 -w 0", stage.secret_of("haproxy_stats"));
     assert_eq!(request("127.0.0.1:7000", "/", &format!("Authorization: Basic {}", stage.root("db01", &login))), "200");
-
-    assert!(!stage.run(&["check"]).out.contains("CVE-2026-110354"));
-    let monitor = "http-request return status 200 if { path {{ monitor_uri }} }";
-    stage.template("haproxy/haproxy.cfg", monitor, "monitor-uri {{ monitor_uri }}");
-    let checked = stage.run(&["check"]).out;
-    assert!(checked.contains("CVE-2026-110354") && checked.contains("listen stats"), "{checked}");
-    stage.built_in("haproxy/haproxy.cfg");
 }
 
 /// The health check always succeeds here, so only the stop of the unit can move the VIP.
