@@ -16,7 +16,7 @@ use super::skip::Skip;
 /// The limits of a run.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Limits {
-    /// Refuse a plan whose impact on clients is higher than this; `apply` and `rollback` run any other plan without confirmation, unless it rejects clients or loses data
+    /// Refuse a plan whose impact on clients is higher than this; `apply` and `rollback` run any other plan without confirmation, unless it has a risk that needs a separate confirmation
     #[arg(long, value_name = "CLASS", value_parser = PossibleValuesParser::new(Impact::WORDS))]
     max_impact: Option<String>,
     /// Continue even if this preflight check fails (can be repeated)
@@ -130,8 +130,10 @@ impl Approval {
         let is_allowed = |risk: &Sensitive| {
             matches!(risk, Sensitive::Durability(_)) || (self.rotate_secrets && matches!(risk, Sensitive::Password(_)))
         };
-        let risks: Vec<Message> =
-            sensitive.iter().filter(|risk| !is_allowed(risk)).map(ToMessage::to_message).collect();
+        let risks = sensitive.iter().filter(|risk| !is_allowed(risk)).map(ToMessage::to_message);
+        // An outdated inventory can give a removed role its login back.
+        let outdated = context.outdated().map(|outdated| context.headline(outdated));
+        let risks: Vec<Message> = risks.chain(explanation.lockouts.clone()).chain(outdated).collect();
         if self.limits.ceiling().is_some() && risks.is_empty() {
             return Ok(());
         }

@@ -129,7 +129,7 @@ impl Context {
         std::fs::canonicalize(&self.inventory).as_ref().unwrap_or(&self.inventory).display().to_string()
     }
 
-    fn headline(&self, outdated: &Outdated) -> Message {
+    pub(super) fn headline(&self, outdated: &Outdated) -> Message {
         let (file, current) = (self.inventory.display(), outdated.current);
         match outdated.equals {
             Some(number) => msg!(

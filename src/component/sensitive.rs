@@ -23,6 +23,8 @@ pub enum Sensitive {
     Password(&'static str),
     /// Clients must log in with another password: the role.
     Login(String),
+    /// PgBouncer starts to reset the session state after each transaction.
+    PoolReset,
     /// These roles have left the inventory, and lose their login.
     RemovedRoles(Vec<String>),
     /// `connect` starts to restrict a database.
@@ -75,6 +77,9 @@ impl ToMessage for Sensitive {
             Self::Login(role) => {
                 msg!("new connections as `{role}` need the new password; the old password stops working at once")
             }
+            Self::PoolReset => msg!(
+                "pooled clients lose their session state after each transaction, and Go's lib/pq needs `binary_parameters=yes`"
+            ),
             Self::RemovedRoles(roles) => {
                 msg!(
                     "these roles can no longer log in, and their sessions are terminated: {roles}",

@@ -12,7 +12,7 @@ use crate::cluster::hba::normalized;
 /// mapping.
 ///
 /// Constant defaults are filled in, and each number has one spelling. Every item of a list of single values ends with a line break,
-/// and an empty list has no key. Invalid values are skipped, because another release may have stored the text. No file is read and no
+/// and an empty list has no key, except `connect`. Invalid values are skipped, because another release may have stored the text. No file is read and no
 /// DNS name is resolved.
 pub fn flatten(text: &str) -> Option<BTreeMap<String, String>> {
     let mut shaper = Shaper::default();
@@ -70,6 +70,7 @@ fn add_section(flat: &mut BTreeMap<String, String>, prefix: &str, section: Optio
                 let line = |item: &str| if row.key == "hba" { normalized(item) } else { item.to_owned() } + "\n";
                 flat.insert(key, items.iter().filter_map(Value::text).map(line).collect());
             }
+            (Some(Data::List(_)), _) if row.key == "connect" => drop(flat.insert(key, String::new())),
             (_, Kind::List(_) | Kind::Parameters) => {}
             // The defaults of the timings depend on the preset.
             (None, _) if prefix == "timings." && row.key != "preset" => {}

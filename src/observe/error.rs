@@ -27,6 +27,8 @@ pub enum ObserveError {
     LostCertificates,
     /// The cluster runs without TLS, and the inventory does not say whether the `certificates` secret is meant to change that.
     OmittedTls,
+    /// A site is new, and one of the two inventories does not set `tls`.
+    OmittedSiteTls,
     /// An answer that nobody can read: our own fault.
     Unreadable(Message),
 }
@@ -49,6 +51,7 @@ impl ToMessage for ObserveError {
             Self::NoCertificates => msg!("the secret `certificates` is missing, and a new cluster needs it for TLS"),
             Self::LostCertificates => msg!("the secret `certificates` is missing, but the cluster uses TLS"),
             Self::OmittedTls => msg!("the cluster runs without TLS, and the inventory does not set `tls`"),
+            Self::OmittedSiteTls => msg!("a new site needs the key `tls` in the inventories of both sites"),
             Self::Unreadable(reason) => msg!("internal error: {reason}"),
         }
     }
@@ -79,7 +82,11 @@ impl ObserveError {
     /// Returns the process's exit code: the table in `docs/reference/exit-codes.md`.
     pub fn exit_code(&self) -> u8 {
         match self {
-            Self::Render(_) | Self::NoCertificates | Self::LostCertificates | Self::OmittedTls => exit::USAGE,
+            Self::Render(_)
+            | Self::NoCertificates
+            | Self::LostCertificates
+            | Self::OmittedTls
+            | Self::OmittedSiteTls => exit::USAGE,
             Self::Hosts(errors) if errors.iter().any(HostError::is_unsupported_state) => exit::REFUSED,
             Self::Hosts(_) => exit::UNREACHABLE,
             Self::Refused(findings) if findings.iter().any(|one| one.id == "version.unknown") => exit::ARTIFACT,
@@ -105,6 +112,9 @@ impl ObserveError {
                 "Use the secrets file with which TLS was enabled, or run `quorate secrets recover` if it is lost. A newly generated secret would not match the certificates on the nodes."
             )],
             Self::OmittedTls => vec![msg!("Set `tls: off` to keep TLS off, or `tls: allow` to enable it.")],
+            Self::OmittedSiteTls => vec![msg!(
+                "Set the same mode in both, such as `tls: require`. `quorate plan` at the installed site shows whether its mode would change."
+            )],
             Self::Unreadable(_) => vec![REPORT.to_message()],
         }
     }

@@ -6,7 +6,7 @@ use super::access;
 use super::collect::all_or_error;
 use super::error::ObserveError;
 use super::history::{JOURNAL_LINES, kept, parse_generations, parse_journals};
-use crate::cluster::{AccessModes, Cluster, Daemon, NodeName, TlsOrigin, exit};
+use crate::cluster::{Cluster, Daemon, NodeName, TlsOrigin, exit};
 use crate::component;
 use crate::host::{Fleet, Output, PastRun, generations, journal, last_change, runs};
 use crate::message::{Message, ToMessage, impl_error, msg};
@@ -22,8 +22,6 @@ pub struct RollbackTarget {
     record: String,
     /// The record of the current generation.
     current_record: String,
-    /// The modes of `tls` and `firewall` in the current generation.
-    current_access: AccessModes,
 }
 
 impl RollbackTarget {
@@ -76,7 +74,6 @@ impl RollbackTarget {
             inventory: inventory.ok_or(RollbackError::HostsDisagree(number))?,
             record,
             current_record: newest.record.clone(),
-            current_access: access::of_generation(&newest.record, &newest.inventory),
         })
     }
 
@@ -91,8 +88,8 @@ impl RollbackTarget {
         // An omitted key would keep the current mode.
         let modes = access::of_generation(&self.record, &self.inventory);
         earlier.firewall.mode = Some(modes.firewall);
-        if modes.tls != self.current_access.tls {
-            (earlier.tls, earlier.tls_origin) = (modes.tls, TlsOrigin::Inventory);
+        if earlier.tls_origin == TlsOrigin::Default {
+            (earlier.tls, earlier.tls_origin) = (modes.tls, TlsOrigin::Generation);
         }
         Ok(component::ask_for_versions(earlier, &self.record, &self.current_record))
     }

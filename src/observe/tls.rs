@@ -20,11 +20,18 @@ pub(super) fn check_missing_secret(cluster: &Cluster, hosts: &Hosts) -> Result<(
     }
 }
 
-/// Refuses to enable TLS in an installed cluster only because the secret exists.
+/// Refuses to enable TLS in an installed cluster only because the secret exists, and to give a new site another mode than the other one.
 pub(super) fn check_omitted_key(cluster: &Cluster, hosts: &Hosts) -> Result<(), ObserveError> {
     let states = || hosts.values().filter_map(|host| host.state.as_ref());
-    let runs_without_tls = states().any(|node| node.applied.is_some()) && !states().any(has_certificates);
-    if cluster.tls_origin == TlsOrigin::Default && runs_without_tls { Err(ObserveError::OmittedTls) } else { Ok(()) }
+    let is_omitted = |site: &Cluster| site.tls_origin == TlsOrigin::Default;
+    let is_installed = states().any(|node| node.applied.is_some());
+    if is_installed && is_omitted(cluster) && !states().any(has_certificates) {
+        Err(ObserveError::OmittedTls)
+    } else if !is_installed && cluster.other_site().is_some_and(|other| is_omitted(cluster) || is_omitted(other)) {
+        Err(ObserveError::OmittedSiteTls)
+    } else {
+        Ok(())
+    }
 }
 
 /// Returns whether a completed or an interrupted run has written certificates to a node.

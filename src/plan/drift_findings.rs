@@ -45,7 +45,9 @@ fn additions(hosts: &Hosts) -> Option<Finding> {
 fn configuration(plan: &Plan, hosts: &Hosts) -> Finding {
     const ID: &str = "host.configuration";
     // A role or database that is no longer managed is no difference on any host.
-    if plan.actions.iter().all(|action| action.verb() == Verb::Unmanage) && plan.refused.is_empty() {
+    if plan.actions.iter().all(|action| action.verb() == Verb::Unmanage && action.risks.is_empty())
+        && plan.refused.is_empty()
+    {
         return Finding::ok(
             ID,
             "cluster",

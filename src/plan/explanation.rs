@@ -16,6 +16,8 @@ use crate::message::Message;
 pub struct Explanation {
     /// The protection that the plan disables or weakens.
     pub losses: Vec<ProtectionLoss>,
+    /// The effects that need a separate confirmation, and that only the former inventory shows.
+    pub lockouts: Vec<Message>,
     /// The changes, one sentence each.
     pub changes: Vec<Message>,
     /// The effects that applications notice. There is at least one unless the explanation is empty.
@@ -40,10 +42,12 @@ impl Explanation {
         let difference = Difference::of(plan, situation.hosts, secrets);
         let edits = Edits::of(situation, inventory, secrets, read);
         let objects = objects::describe(situation, plan, &difference, &edits);
+        let lockouts = objects::lockouts(situation.cluster, &edits);
         Self {
             losses: protection::losses(situation, plan, &difference, &edits),
             changes: changes::describe(situation, plan, &difference, &edits, objects.changes),
-            effects: effects::describe(situation, plan, &edits, objects.effects),
+            effects: effects::describe(situation, plan, &edits, [objects.effects, lockouts.clone()].concat()),
+            lockouts,
             lists_allowed_clients: edits.get("haproxy.allow_from").is_some(),
         }
     }

@@ -27,7 +27,7 @@ words! {
         Durability = "durability",
         /// The standby site.
         Site = "site",
-        /// etcd authentication.
+        /// etcd authentication, and the restriction of a database to some roles.
         Authentication = "authentication",
     }
 }
@@ -67,7 +67,7 @@ pub(super) fn losses(
     add(ProtectionKind::Firewall, firewall(situation, edits));
     add(ProtectionKind::Durability, replication(situation, plan));
     add(ProtectionKind::Site, standby_site(situation));
-    add(ProtectionKind::Authentication, etcd_authentication(situation, edits));
+    add(ProtectionKind::Authentication, authentication(situation, edits));
     // The parameter `ssl` follows the key `tls`.
     let follows_key = |one: &ParameterChange| one.name == "ssl" && disables_tls(situation);
     let parameters = parameter_changes(situation, plan, difference, edits);
@@ -169,10 +169,15 @@ fn tls(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {
     }
 }
 
-fn etcd_authentication(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {
-    let is_disabled = edits.get("etcd.auth").is_some() && !situation.cluster.etcd.auth && has_certificates(situation);
-    let text = msg!("disables etcd authentication: any certificate of the cluster can change all keys in etcd");
-    if is_disabled { vec![text] } else { Vec::new() }
+fn authentication(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {
+    let mut found = Vec::new();
+    if edits.get("etcd.auth").is_some() && !situation.cluster.etcd.auth && has_certificates(situation) {
+        found.push(msg!("disables etcd authentication: any certificate of the cluster can change all keys in etcd"));
+    }
+    for (_, (_, name, _)) in edits.of_kept_items().filter(|(edit, (.., key))| *key == "connect" && edit.to.is_none()) {
+        found.push(msg!("removes `connect`: every role can connect to database {name}"));
+    }
+    found
 }
 
 fn firewall(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {

@@ -145,10 +145,16 @@ impl<'a> PlanInputs<'a> {
         (!roles.is_empty()).then_some(action)
     }
 
+    /// Returns whether the database exists, and its roles come from the inventory and not from the source of a migration.
+    fn manages_objects(self) -> bool {
+        !self.desired.roles.is_empty()
+            && self.bootstrap().is_none()
+            && (!self.is_standby() || self.cluster.site.is_some())
+    }
+
     /// Returns the roles and databases that quorate has managed, and that the inventory no longer lists.
     fn removed_objects(self) -> BTreeSet<&'a String> {
-        let last = applied(self.hosts)
-            .filter(|_| !self.desired.roles.is_empty() && self.bootstrap().is_none() && !self.is_standby());
+        let last = applied(self.hosts).filter(|_| self.manages_objects());
         let begun = self.states().flat_map(|node| &node.begun).flat_map(|one| &one.roles);
         let managed = last.map(|last| last.roles.keys().chain(begun)).into_iter().flatten();
         managed.filter(|key| !self.desired.roles.contains_key(*key)).collect()
@@ -178,16 +184,16 @@ impl<'a> PlanInputs<'a> {
 
     /// Returns the action for the roles, databases and extensions that the inventory no longer lists.
     pub(super) fn unmanaged(self) -> Option<Action> {
-        applied(self.hosts)
-            .filter(|_| !self.desired.roles.is_empty() && self.bootstrap().is_none() && !self.is_standby())?;
         let locked = self.removed_roles();
+        // A standby site only terminates sessions.
+        applied(self.hosts).filter(|_| self.manages_objects() && !(self.is_standby() && locked.is_empty()))?;
         let reason = |key: &String| {
             let object = object_label(key);
             let text = match Object::from_key(key) {
                 Some(Object::Role(POOLER_ROLE)) => msg!("{object} is disabled, and its function is dropped"),
                 Some(Object::Role(name)) if locked.contains(name) => {
                     msg!(
-                        "{object} loses its login and is not dropped; to keep the login, add it to `postgresql.unmanaged_roles`"
+                        "{object} loses its login, which also stops its subscriptions, and is not dropped; to keep the login, add it to `postgresql.unmanaged_roles`"
                     )
                 }
                 _ => msg!("{object} is no longer managed and is not dropped"),

@@ -28,10 +28,7 @@ nothing and exits with code 5 if any action has a higher class. From lowest to h
 | `outage` | The service is interrupted for longer, or clients must use a new VIP or port. |
 | `destroys-data` | Data is lost: [`quorate destroy`](destroy.md) deletes it, and `quorate failover` loses the commits that the new leader has not received. |
 
-At a terminal, `quorate apply` shows the plan and asks for confirmation, unless `--max-impact` or
-`--yes` is given. Without a terminal, it installs a new cluster and applies changes up to the class
-`reload` without confirmation. A higher class requires one of these options; otherwise the exit code is 5.
-A plan that replaces lost data, such as a dropped database, always requires a confirmation or `--yes`.
+`--max-impact` [limits the class](../guides/change.md#run-quorate-in-a-script) that `quorate apply` may run.
 ";
 
 #[test]

@@ -371,7 +371,6 @@ fn pgbouncer(id: &str) -> Option<(Look, Promise)> {
         "sockets" => (INI, "listen_backlog = 4096", "listen_backlog = 1", Impact::Switchover),
         "upstream" => (INI, "port=5000", "port=1", Impact::Reload),
         "pools" => (INI, "pool_mode = transaction", "pool_mode = session", Impact::Reload),
-        "reset" => (INI, "always = 1", "always = 0", Impact::Reload),
         "client_tls" => (INI, "= allow", "= require", Impact::Reload),
         "server_tls" => (INI, "= verify-ca", "= prefer", Impact::Reload),
         "configuration" => (INI, "= 2000", "= 10", Impact::Reload),

@@ -238,7 +238,7 @@ fn a_removed_role_or_database_is_reported_once() {
     let ran = after.run_if(&world, |seen| {
         let expected = [
             "database sales is no longer managed and is not dropped",
-            "role report loses its login and is not dropped; to keep the login, add it to `postgresql.unmanaged_roles`",
+            "role report loses its login, which also stops its subscriptions, and is not dropped; to keep the login, add it to `postgresql.unmanaged_roles`",
         ];
         assert_eq!(reasons(only(&seen.plan)), expected);
         Ok(())

@@ -248,3 +248,27 @@ fn a_new_default_of_durability_is_named() {
     let explained = format!("{:?}", explain(&look, ""));
     assert!(explained.contains("makes commits wait") && explained.contains("quorum-strict"), "{explained}");
 }
+
+#[test]
+fn changes_of_who_may_connect_need_approval() {
+    let shop =
+        |keys: &str| format!("postgresql: {{roles: [app, report], databases: [{{name: shop, owner: app, {keys}}}]}}");
+    let lockout = ["these roles can no longer connect to database shop: report"];
+    for admitted in ["connect: [report]", "connect: [], grants: [{role: report, access: read}]"] {
+        assert_eq!(english(&between(&shop(admitted), &shop("connect: []")).lockouts), lockout, "{admitted}");
+        let opened = between(&shop(admitted), &shop(""));
+        assert!(opened.needs_option() && opened.lockouts.is_empty(), "{admitted}");
+    }
+    assert_eq!(
+        between(&shop("connect: [report]"), &shop("connect: [], grants: [{role: report, access: read}]")).lockouts,
+        []
+    );
+}
+
+#[test]
+fn the_start_of_the_pool_reset_is_a_risk() {
+    let mentions_reset =
+        |from, to| english(&between(from, to).effects).concat().contains("lose their session state after");
+    assert!(mentions_reset("pgbouncer: {reset: off}", "pgbouncer: on"));
+    assert!(!mentions_reset("pgbouncer: on", "pgbouncer: {reset: off}") && !mentions_reset("", "pgbouncer: on"));
+}

@@ -90,12 +90,16 @@ fn statements(run: &Run<'_>) -> Result<BTreeMap<String, Content>, ApplyError> {
 
 /// Disables the roles that the inventory no longer has, and terminates their sessions.
 pub(crate) async fn disable_removed_roles(run: &Run<'_>) -> Result<(), ApplyError> {
-    disable_pooler_role(run).await?;
     let roles = run.observation.situation(run.context).removed_roles();
+    if !run.observation.cluster_state.is_standby {
+        disable_pooler_role(run).await?;
+        if !roles.is_empty() {
+            run_on_leader(run, msg!("disabling the login of the removed roles"), &postgresql::lock_sql(&roles)).await?;
+        }
+    }
     if roles.is_empty() {
         return Ok(());
     }
-    run_on_leader(run, msg!("disabling the login of the removed roles"), &postgresql::lock_sql(&roles)).await?;
     let (title, script) = (msg!("terminating the sessions of the removed roles"), &postgresql::terminate_sql(&roles));
     // A server that does not run has no sessions.
     let running = run.hosts_with(NodeRole::Database);

@@ -72,7 +72,7 @@ pub(crate) fn run(context: &Context, verb: &Rollback) -> Result<ExitCode, Failur
     }
     let unpinned = target.versions_to_pin(&cluster, &earlier);
     let mut input = RunInput::of(context, &target.inventory, earlier, &command, verb.approval.ignored())?;
-    input.bundle = verb.source.open(context)?;
+    input.use_bundle(context, verb.source.open(context)?);
     input.skip = skip.clone();
     if verb.dry_run {
         let observation = input.preview(context)?;

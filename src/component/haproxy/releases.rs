@@ -14,7 +14,9 @@ pub(super) const CHUNK_SIZE_LOOP: Fault = Fault {
     name: "CVE-2026-110354",
     releases: &[line(3, 0, 30), line(3, 2, 26), line(3, 3, 17), line(3, 4, 6)],
     here: Here::Spared,
-    means: phrase!("the bug needs a chunked HTTP request, which quorate's `haproxy.cfg` rejects in these versions"),
+    means: phrase!(
+        "the bug needs a chunked HTTP request, which quorate's `haproxy.cfg` rejects in these versions; the default build has the fix"
+    ),
     source: "https://www.cve.org/CVERecord?id=CVE-2026-110354",
 };
 

@@ -27,7 +27,7 @@ use crate::component::firewall::Traffic;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, Render, Rollout, ServiceStatus};
-use crate::component::{ChangeKind, ClientHold, Component, HealthWait, StopOf};
+use crate::component::{ChangeKind, ClientHold, Component, HealthWait, Sensitive, StopOf};
 use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, RuntimeDifference, Scope, ServiceState, Status};
 use crate::message::phrase;
 use crate::platform::Platform;
@@ -75,6 +75,11 @@ impl Render for Instance {
 }
 
 impl Rollout for Instance {
+    fn sensitive(&self, key: &str, _: &str, to: &str) -> Vec<Sensitive> {
+        let starts_reset = key == "[pgbouncer] server_reset_query_always" && to.ends_with('1');
+        starts_reset.then_some(Sensitive::PoolReset).into_iter().collect()
+    }
+
     fn changed_last<'a>(&self, cluster_state: &'a ClusterState) -> Option<&'a NodeName> {
         cluster_state.vip_holder.as_ref()
     }

@@ -58,15 +58,6 @@ pub(super) const RULES: &[Rule] = &[
         Reload,
         noticed(phrase!("pooled clients stay connected; the new TLS settings apply to new connections")),
     ),
-    rule(
-        "pgbouncer.reset",
-        CONFIGURATION,
-        &["[pgbouncer] server_reset_"],
-        Reload,
-        noticed(phrase!(
-            "pooled clients stay connected; with `pgbouncer.reset: on`, session state such as the result of SET ends with each transaction"
-        )),
-    ),
     rule(SERVER_TLS, CONFIGURATION, &["[pgbouncer] server_tls_"], Reload, NOTHING),
     rule(
         "pgbouncer.configuration",

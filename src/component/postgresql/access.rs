@@ -68,17 +68,20 @@ pub(super) fn admitted_roles(cluster: &Cluster) -> String {
     restricted.map(roles).collect::<serde_json::Value>().to_string()
 }
 
+/// Returns whether the inventory admits a role to a database with `connect`, directly or through a membership.
+pub fn is_admitted(cluster: &Cluster, database: &cluster::Database, role: &str) -> bool {
+    let roles: BTreeMap<&str, &Role> = cluster.postgresql.roles.iter().map(|role| (role.name.as_str(), role)).collect();
+    let groups = with_groups(role, &roles);
+    groups.contains(database.owner.as_str()) || !groups.is_disjoint(&admitted(database))
+}
+
 /// Returns each database that `connect` is about to restrict, with the roles that lose access to it.
 pub fn shut_out_roles(cluster: &Cluster, leader: &Database) -> Vec<Sensitive> {
-    let roles: BTreeMap<&str, &Role> = cluster.postgresql.roles.iter().map(|role| (role.name.as_str(), role)).collect();
     let of_database = |database: &cluster::Database| {
-        let mut holders = admitted(database);
-        holders.insert(database.owner.as_str());
         // The plan may add the membership that admits a role.
-        let is_shut_out = |role: &&String| with_groups(role, &roles).is_disjoint(&holders);
-        let names: Vec<String> =
-            leader.public.get(database.name.as_str())?.iter().filter(is_shut_out).cloned().collect();
-        (!names.is_empty()).then(|| Sensitive::Connect { database: database.name.to_string(), roles: names })
+        let dependent = leader.public.get(database.name.as_str())?.iter();
+        let roles: Vec<String> = dependent.filter(|role| !is_admitted(cluster, database, role)).cloned().collect();
+        (!roles.is_empty()).then(|| Sensitive::Connect { database: database.name.to_string(), roles })
     };
     cluster.postgresql.databases.iter().filter_map(of_database).collect()
 }

@@ -28,7 +28,7 @@ mod tablespaces;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-pub use access::shut_out_roles;
+pub use access::{is_admitted, shut_out_roles};
 pub use assumed::assumed_server;
 pub use deviation::{Deviation, deviations, login_rules, wrong_roles};
 pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_after_installation, lost_by_copy, lost_by_promotion};
@@ -263,6 +263,11 @@ pub fn parameters(inputs: Inputs) -> Result<Vec<Parameter>, RenderError> {
     }
     for (name, value) in managed::parameters(postgresql) {
         parameters.insert(name.clone(), Parameter { name, value });
+    }
+    // The jobs in a copy of production could write to other databases.
+    if matches!(inputs.cluster.without_backups, crate::cluster::WithoutBackups::CopyOf(_)) {
+        let name = "cron.launch_active_jobs".to_owned();
+        parameters.entry(name.clone()).or_insert(Parameter { name, value: "off".into() });
     }
     Ok(parameters.into_values().collect())
 }

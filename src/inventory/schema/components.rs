@@ -109,9 +109,9 @@ keys!(Haproxy {
     install: optional(INSTALL, "(`source` on every system)", "package", INSTALL_DOC),
     version: optional(
         Kind::Text(Word::Version),
-        "(the version tested on the operating system)",
+        "(3.0.11 with Debian's security fixes)",
         "3.2.26",
-        "The HAProxy version, 2.2 or later. With `install: package`, the version of the package is used instead.",
+        "The upstream release of HAProxy, 2.2 or later. With `install: package`, the version of the package is used instead.",
     ),
     primary_port: optional(PORT, "5000", "15000", "The port that routes to the leader, for read-write connections."),
     replica_port: optional(PORT, "5001", "15001", "The port that routes to the replicas, for read-only connections."),

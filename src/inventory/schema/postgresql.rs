@@ -209,7 +209,7 @@ keys!(Database {
         Kind::List(&Kind::Text(Word::Object)),
         "(every role)",
         "[app]",
-        "The roles that may connect to the database, with their members. quorate revokes `CONNECT` from `PUBLIC`, and grants it to these roles, the owner and the roles in `grants`. Without the key, every role may connect.",
+        "The roles that may connect to the database, with their members. quorate revokes `CONNECT` from `PUBLIC`, and grants it to these roles, the owner and the roles in `grants`. Superusers and grants made with SQL are not affected. Without the key, every role may connect.",
     ),
     grants: optional(
         Kind::List(&Kind::Short("role", crate::cluster::Grant::KEYS)),

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::values;
+use crate::cluster::Cluster;
+use crate::component::Sensitive;
 use crate::component::postgresql::{self, Object};
 use crate::health::Database;
 use crate::message::{Message, ToMessage, msg};
@@ -73,6 +75,23 @@ pub(super) fn describe(situation: PlanInputs<'_>, plan: &Plan, difference: &Diff
     found
 }
 
+/// Describes the roles that an edit takes out of `connect` or `grants` of a restricted database.
+pub(super) fn lockouts(cluster: &Cluster, edits: &Edits) -> Vec<Message> {
+    let of_database = |database: &crate::cluster::Database| {
+        database.connect.as_ref()?;
+        let name = database.name.as_str();
+        let names_roles = |key: &str| key == "connect" || (key.starts_with("grants[") && key.ends_with("].role"));
+        let own = edits
+            .of_kept_items()
+            .filter(|(_, (list, item, key))| object_of(list, item) == Some(Object::Database(name)) && names_roles(key));
+        let former = own.flat_map(|(edit, _)| edit.from.as_deref().unwrap_or_default().lines());
+        let is_lost = |role: &&str| !postgresql::is_admitted(cluster, database, role);
+        let roles: Vec<String> = former.filter(is_lost).map(str::to_owned).collect();
+        (!roles.is_empty()).then(|| Sensitive::Connect { database: name.to_owned(), roles }.to_message())
+    };
+    cluster.postgresql.databases.iter().filter_map(of_database).collect()
+}
+
 impl Description {
     /// Adds a changed key of an object.
     fn add_edit(&mut self, object: Object<'_>, key: &str, edit: &Edit) {
@@ -87,12 +106,7 @@ impl Description {
                 let lost = from.into_iter().filter(|group| !to.contains(group));
                 self.effects.extend(lost.map(|group| msg!("{object} loses the privileges of {group}")));
             }
-            "connect" => {
-                let [from, to] = edit.lists();
-                let lost = from.into_iter().filter(|role| !to.contains(role));
-                self.effects.extend(lost.map(|role| msg!("{role} loses its CONNECT privilege on {object}")));
-            }
-            "login" | "extensions" => {}
+            "login" | "extensions" | "connect" => {}
             _ if name != key => self.effects.push(msg!("new sessions of {object} start with the new value of {name}")),
             _ => self.effects.push(msg!("the new value of `{key}` applies to {object}")),
         }

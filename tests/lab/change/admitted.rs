@@ -100,6 +100,7 @@ pub(crate) fn removed_roles(stage: &mut Stage) {
 
     stage.set("postgresql.roles", roles);
     stage.set("postgresql.unmanaged_roles", json!(["kept"]));
+    stage.run(&["verify"]).exits(11);
     apply_with_risk(stage, "their sessions are terminated: gone");
     assert_eq!(stage.everywhere(count), NODES.map(|_| "0"));
     assert!(sessions.into_iter().all(|session| session.output().contains("terminating connection")));

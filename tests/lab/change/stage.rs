@@ -34,7 +34,8 @@ pub(crate) struct Stage {
 }
 
 /// After a test has changed one of these, `apply` and `rollback` get `--remove-protection`. Other tests fail on a reported loss.
-const PROTECTING_KEYS: &str = "backup tls firewall durability site etcd.auth allow_from synchronous_ archive_ ssl";
+const PROTECTING_KEYS: &str =
+    "backup tls firewall durability site etcd.auth .connect allow_from synchronous_ archive_ ssl";
 
 impl Stage {
     /// Boots a copy of the default cluster.
