@@ -200,8 +200,12 @@ fn a_host_that_downloads_gets_the_sum_and_the_addresses_and_what_it_makes_is_jud
     let JobProgram::Shell { arguments, .. } = definition.program;
     assert_eq!((host.as_str(), arguments[1].as_str()), ("db01", "/opt/quorate/haproxy-3.0.11+deb13u6"));
     assert_eq!(arguments[2], "debian-13-amd64");
-    let order = arguments.last().unwrap().strip_prefix("order:").unwrap().parse::<usize>().unwrap();
-    let order = String::from_utf8(upload.stdin[upload.stdin.len() - order..].to_vec()).unwrap();
+    // The source is followed by its patches.
+    let size = |argument: &String| argument.strip_prefix("order:").unwrap().parse::<usize>().unwrap();
+    let [patches, source] = [1, 2].map(|from_end| size(&arguments[arguments.len() - from_end]));
+    let orders = String::from_utf8(upload.stdin[upload.stdin.len() - source - patches..].to_vec()).unwrap();
+    let (order, patches) = orders.split_at(source);
+    assert!(patches.contains("https://snapshot.debian.org/"), "{patches}");
     let lines: Vec<&str> = order.lines().collect();
     assert_eq!(lines[0].len(), 64);
     assert_eq!(lines[1], "haproxy-3.0.11.tar.gz");

@@ -110,7 +110,9 @@ fn a_version_that_is_known_only_after_the_installation_is_rendered_for_in_the_sa
 
 #[test]
 fn a_running_cluster_is_not_changed_beyond_the_approved_plan() {
-    let (bench, world) = (packaged_haproxy(), Bench::installed());
+    // This release has the same haproxy.cfg as the package that the plan assumes.
+    let upstream = changed(|cluster| cluster.haproxy.version = Some(quorate::cluster::Version::new(3, 0, 11)));
+    let (bench, world) = (packaged_haproxy(), upstream.install());
     offer(&world, &NODES, "haproxy", "3.2.9-1");
     answer(&world, &NODES, UNREACHABLE);
     let before = live(&world, "db01", "/etc/systemd/system/haproxy.service");

@@ -232,9 +232,9 @@ fn a_cluster_is_installed_from_the_programs_in_a_bundle() {
         let mut bench = Bench::new();
         let selected = manifest.select_earlier_versions(&mut bench.cluster);
         let outdated = match release {
-            BEFORE_TLS => 3,
-            "e02e7eda" | "2625b2dd" => 1,
-            _ => 2,
+            BEFORE_TLS => 4,
+            "e02e7eda" | "2625b2dd" => 2,
+            _ => 3,
         };
         assert_eq!(selected.len(), outdated, "{release}");
         (bench.bundle, bench.store) = (Some(Bundle::open(path.path()).unwrap()), Store::new("/nowhere"));
@@ -253,7 +253,7 @@ fn a_version_in_the_inventory_overrides_the_version_in_an_earlier_bundle() {
     let mut cluster = common::cluster(3);
     cluster.etcd.version = Some(Version::new(3, 6, 16));
     let selected = manifest(BEFORE_TLS).select_earlier_versions(&mut cluster);
-    assert_eq!(selected, [(Daemon::Keepalived, Version::new(2, 3, 3)), (Daemon::Patroni, Version::new(4, 1, 5))]);
+    assert_eq!(selected, [(Daemon::Keepalived, Version::new(2, 3, 3)), (Daemon::Haproxy, Version::new(3, 0, 11)), (Daemon::Patroni, Version::new(4, 1, 5))]);
     assert_eq!(cluster.etcd.version, Some(Version::new(3, 6, 16)));
 }
 
