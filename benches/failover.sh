@@ -68,7 +68,7 @@ field() { sed -n "/\"type\":\"drill\"/s/.*\"$1\":\([0-9][0-9]*\).*/\1/p" "$folde
 measure() {
     variant "$2"
     templates=$3
-    on_lab apply --yes --max-impact restart-leader >"$log" 2>&1 || { cat "$log" >&2; die "$1: apply failed"; }
+    on_lab apply --yes --remove-protection --max-impact restart-leader >"$log" 2>&1 || { cat "$log" >&2; die "$1: apply failed"; }
     for run in $(seq "$runs"); do
         for drill in $drills; do
             # Without the random part (up to 10 s, a multiple of both loop_waits), each fault would occur at about the same point

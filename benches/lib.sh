@@ -28,7 +28,9 @@ cluster() {
     [ "$(id -u)" = 0 ] || die "the lab needs root"
     "$quorate" lab up --name "$LAB" || die "the lab does not come up"
     inventory=$("$quorate" lab path --name "$LAB")/inventory.yml
-    "$quorate" apply -i "$inventory" --yes --max-impact outage >/dev/null 2>&1 ||
+    # Some clients connect to PostgreSQL directly.
+    grep -q '^firewall:' "$inventory" || echo 'firewall: manage' >>"$inventory"
+    "$quorate" apply -i "$inventory" --yes --remove-protection --max-impact outage >/dev/null 2>&1 ||
         die "the cluster could not be installed: $quorate apply -i $inventory"
 }
 
@@ -198,6 +200,6 @@ next_setting() {
 
 # Applies that inventory, and waits until the cluster is healthy.
 settle() {
-    milliseconds "$quorate" -i "$changed" apply --yes --max-impact outage >/dev/null
+    milliseconds "$quorate" -i "$changed" apply --yes --remove-protection --max-impact outage >/dev/null
     milliseconds "$quorate" -i "$changed" verify --wait 120 >/dev/null
 }

@@ -7,7 +7,7 @@
 #   SECONDS_PER_RUN=5
 #   SWITCHOVERS=10
 #   QUORATE=PATH     another program than a release build
-#   SETTINGS=YAML    further lines of the inventory
+#   SETTINGS=YAML    further lines of the inventory, instead of `tls: allow`
 #
 # pgbench runs outside the hosts, with 8 clients and its select-only script. All connections use SCRAM, and by default TLS. During the
 # switchovers, 50 clients write 100 rows per second. A missed target is only reported. A client error fails the benchmark.
@@ -20,9 +20,9 @@ cluster
 folder=$(mktemp -d) bench=
 trap '[ -z "$bench" ] || kill "$bench"; rm -rf "$folder"' EXIT
 variant "pgbouncer: on
-${SETTINGS:-}"
+${SETTINGS:-tls: allow}"
 log=$folder/log
-milliseconds "$quorate" apply -i "$changed" --yes --rotate-secrets --max-impact restart-leader >/dev/null
+milliseconds "$quorate" apply -i "$changed" --yes --remove-protection --rotate-secrets --max-impact restart-leader >/dev/null
 PGPASSWORD=$(sed -n 's/^role_lab: "\(.*\)"$/\1/p' "$folder/inventory.secrets.yml")
 export PGPASSWORD PGUSER=lab PGDATABASE=lab PGSSLMODE=require
 namespace=--net=/run/netns/ql-$LAB

@@ -55,7 +55,7 @@ pub enum TlsOrigin {
     Inventory,
     /// The inventory does not set `tls`. The value is `allow`, and [`super::Cluster::access_modes`] says whether it means `require`.
     Default,
-    /// The inventory of an earlier generation does not set `tls`. The value is the one that the generation had, if it had certificates.
+    /// An earlier generation neither sets nor records `tls`. It had `allow`, if it had certificates.
     Generation,
     /// The inventory does not set `tls`, and there is no `certificates` secret. Releases without TLS wrote such files, so TLS is
     /// off. This is valid only for a cluster that already runs without TLS.

@@ -46,6 +46,8 @@ pub struct Database {
     pub restricted: BTreeMap<String, BTreeSet<String>>,
     /// The databases that have `connect` and still grant CONNECT to PUBLIC, each with the roles that have no other grant.
     pub public: BTreeMap<String, Vec<String>>,
+    /// The databases on which quorate has revoked CONNECT from PUBLIC.
+    pub revoked: BTreeSet<String>,
     /// The databases that an interrupted `DROP DATABASE` left invalid.
     pub invalid: BTreeSet<String>,
     /// The prepared transactions, if there are any.
@@ -167,6 +169,7 @@ impl Database {
                 "closed_to_owner" => _ = database.closed_to_owner.insert(field()),
                 "restricted" => _ = database.restricted.insert(field(), serde_json::from_str(&field())?),
                 "public" => _ = database.public.insert(field(), serde_json::from_str(&field())?),
+                "revoked" => _ = database.revoked.insert(field()),
                 "invalid" => _ = database.invalid.insert(field()),
                 "prepared" => {
                     let mut number = || field().parse().unwrap_or(0);

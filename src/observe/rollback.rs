@@ -6,7 +6,7 @@ use super::access;
 use super::collect::all_or_error;
 use super::error::ObserveError;
 use super::history::{JOURNAL_LINES, kept, parse_generations, parse_journals};
-use crate::cluster::{Cluster, Daemon, NodeName, TlsOrigin, exit};
+use crate::cluster::{AccessModes, Cluster, Daemon, NodeName, TlsOrigin, exit};
 use crate::component;
 use crate::host::{Fleet, Output, PastRun, generations, journal, last_change, runs};
 use crate::message::{Message, ToMessage, impl_error, msg};
@@ -89,7 +89,10 @@ impl RollbackTarget {
         let modes = access::of_generation(&self.record, &self.inventory);
         earlier.firewall.mode = Some(modes.firewall);
         if earlier.tls_origin == TlsOrigin::Default {
-            (earlier.tls, earlier.tls_origin) = (modes.tls, TlsOrigin::Generation);
+            let is_recorded =
+                serde_json::from_str(&self.record).is_ok_and(|record| AccessModes::of_record(&record).is_some());
+            earlier.tls = modes.tls;
+            earlier.tls_origin = if is_recorded { TlsOrigin::Inventory } else { TlsOrigin::Generation };
         }
         Ok(component::ask_for_versions(earlier, &self.record, &self.current_record))
     }

@@ -23,7 +23,7 @@ pub(super) fn check_missing_secret(cluster: &Cluster, hosts: &Hosts) -> Result<(
 /// Refuses to enable TLS in an installed cluster only because the secret exists, and to give a new site another mode than the other one.
 pub(super) fn check_omitted_key(cluster: &Cluster, hosts: &Hosts) -> Result<(), ObserveError> {
     let states = || hosts.values().filter_map(|host| host.state.as_ref());
-    let is_omitted = |site: &Cluster| site.tls_origin == TlsOrigin::Default;
+    let is_omitted = |site: &Cluster| matches!(site.tls_origin, TlsOrigin::Default | TlsOrigin::Generation);
     let is_installed = states().any(|node| node.applied.is_some());
     if is_installed && is_omitted(cluster) && !states().any(has_certificates) {
         Err(ObserveError::OmittedTls)

@@ -43,7 +43,9 @@ impl HostView {
     /// Returns whether a program is installed in a build for another system, as after an upgrade of the operating system.
     /// A static program is built for `linux`.
     pub(super) fn has_foreign_build(&self, program: &crate::component::Program) -> bool {
-        let built = self.state.as_ref().and_then(|state| state.builds.get(&program.root));
+        // The host reports an empty system for a program that it does not have.
+        let state = self.state.as_ref().filter(|state| state.programs.contains_key(&program.root));
+        let built = state.and_then(|state| state.builds.get(&program.root));
         built
             .zip(self.facts.as_ref())
             .is_some_and(|(built, facts)| *built != facts.os.build_system(facts.arch) && !built.starts_with("linux-"))

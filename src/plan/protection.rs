@@ -8,6 +8,7 @@ use super::edits::Edits;
 use super::{Difference, Plan, PlanInputs};
 use crate::cluster::{ComponentName, FirewallMode, Network, SITE_SLOT, Tls, quantity, words};
 use crate::component::certificates::Purpose;
+use crate::component::postgresql::Object;
 use crate::component::rules::Place;
 use crate::component::{self, changes};
 use crate::health::{Database, plain};
@@ -67,7 +68,7 @@ pub(super) fn losses(
     add(ProtectionKind::Firewall, firewall(situation, edits));
     add(ProtectionKind::Durability, replication(situation, plan));
     add(ProtectionKind::Site, standby_site(situation));
-    add(ProtectionKind::Authentication, authentication(situation, edits));
+    add(ProtectionKind::Authentication, authentication(situation, plan, edits));
     // The parameter `ssl` follows the key `tls`.
     let follows_key = |one: &ParameterChange| one.name == "ssl" && disables_tls(situation);
     let parameters = parameter_changes(situation, plan, difference, edits);
@@ -169,13 +170,19 @@ fn tls(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {
     }
 }
 
-fn authentication(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {
+fn authentication(situation: PlanInputs<'_>, plan: &Plan, edits: &Edits) -> Vec<Message> {
     let mut found = Vec::new();
     if edits.get("etcd.auth").is_some() && !situation.cluster.etcd.auth && has_certificates(situation) {
         found.push(msg!("disables etcd authentication: any certificate of the cluster can change all keys in etcd"));
     }
-    for (_, (_, name, _)) in edits.of_kept_items().filter(|(edit, (.., key))| *key == "connect" && edit.to.is_none()) {
-        found.push(msg!("removes `connect`: every role can connect to database {name}"));
+    for name in
+        situation.cluster.postgresql.databases.iter().filter(|one| one.connect.is_none()).map(|one| one.name.as_str())
+    {
+        let was_revoked = situation.leader_database().is_some_and(|leader| leader.revoked.contains(name));
+        let is_reopened = was_revoked && plan.roles.contains(&Object::Database(name).key());
+        if is_reopened || edits.get(&format!("postgresql.databases[{name}].connect")).is_some() {
+            found.push(msg!("removes `connect`: every role can connect to database {name}"));
+        }
     }
     found
 }

@@ -253,7 +253,14 @@ fn a_version_in_the_inventory_overrides_the_version_in_an_earlier_bundle() {
     let mut cluster = common::cluster(3);
     cluster.etcd.version = Some(Version::new(3, 6, 16));
     let selected = manifest(BEFORE_TLS).select_earlier_versions(&mut cluster);
-    assert_eq!(selected, [(Daemon::Keepalived, Version::new(2, 3, 3)), (Daemon::Haproxy, Version::new(3, 0, 11)), (Daemon::Patroni, Version::new(4, 1, 5))]);
+    assert_eq!(
+        selected,
+        [
+            (Daemon::Keepalived, Version::new(2, 3, 3)),
+            (Daemon::Haproxy, Version::new(3, 0, 11)),
+            (Daemon::Patroni, Version::new(4, 1, 5))
+        ]
+    );
     assert_eq!(cluster.etcd.version, Some(Version::new(3, 6, 16)));
 }
 

@@ -266,6 +266,16 @@ fn changes_of_who_may_connect_need_approval() {
 }
 
 #[test]
+fn a_former_owner_or_member_is_named_as_locked_out() {
+    let inventory = |member_of: &str, owner: &str| {
+        let roles = format!("[app, readers, {{name: report, member_of: [{member_of}]}}]");
+        format!("postgresql: {{roles: {roles}, databases: [{{name: shop, owner: {owner}, connect: [readers]}}]}}")
+    };
+    let lockouts = between(&inventory("readers", "app"), &inventory("", "readers")).lockouts;
+    assert_eq!(english(&lockouts), ["these roles can no longer connect to database shop: app, report"]);
+}
+
+#[test]
 fn the_start_of_the_pool_reset_is_a_risk() {
     let mentions_reset =
         |from, to| english(&between(from, to).effects).concat().contains("lose their session state after");

@@ -100,12 +100,16 @@ pub(crate) async fn disable_removed_roles(run: &Run<'_>) -> Result<(), ApplyErro
     if roles.is_empty() {
         return Ok(());
     }
-    let (title, script) = (msg!("terminating the sessions of the removed roles"), &postgresql::terminate_sql(&roles));
+    let title = msg!("terminating the sessions of the removed roles");
+    let unreplayed = msg!("a removed role can still log in; with two sites, apply the active one first");
     // A server that does not run has no sessions.
     let running = run.hosts_with(NodeRole::Database);
     let running = running.filter(|host| run.observation.cluster_state.databases.contains_key(&host.name));
     let terminate = async |host: &Host| {
-        call::perform(run.events, host, sql::execute(run, &host.name, title.clone(), script)?).await
+        // A delayed replica must not fail the run.
+        let is_leader = run.observation.cluster_state.leader.as_ref() == Some(&host.name);
+        let script = postgresql::terminate_sql(&roles, is_leader.then(|| unreplayed.english()));
+        call::perform(run.events, host, sql::execute(run, &host.name, title.clone(), &script)?).await
     };
     join_all(running.map(terminate)).await.into_iter().collect()
 }

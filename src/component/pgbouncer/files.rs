@@ -45,6 +45,7 @@ fn directory(pooler: Pooler) -> String {
 
 /// The variables of all templates.
 #[derive(Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent switches of the templates")]
 struct Variables<'a> {
     cluster: &'a str,
     node: &'a NodeName,
@@ -70,6 +71,7 @@ struct Variables<'a> {
     authority: String,
     mode: PoolMode,
     resets_after_transaction: bool,
+    has_session_pools: bool,
     databases: Vec<Database<'a>>,
     pool_size: u32,
     largest_pool_size: u32,
@@ -127,7 +129,8 @@ impl<'a> Variables<'a> {
             certificate: (cluster.tls != Tls::Off).then(|| format!("{}/{certificate}", directory(pooler))),
             authority: format!("{}/ca.pem", directory(pooler)),
             mode: settings.mode,
-            resets_after_transaction: settings.reset,
+            resets_after_transaction: settings.reset && settings.uses(PoolMode::Transaction),
+            has_session_pools: settings.uses(PoolMode::Session),
             pool_size,
             largest_pool_size: databases.clone().map(|database| database.pool_size).fold(pool_size, u32::max),
             databases: databases.collect(),

@@ -76,6 +76,10 @@ SELECT json_build_array('public', datname, ARRAY(
     FROM pg_database JOIN jsonb_each(:'admitted') wanted (name, admitted) ON name = datname
     WHERE has_database_privilege('public', oid, 'CONNECT');
 RESET jit;
+SELECT to_regclass('quorate.restricted') IS NOT NULL AS has_revocations \gset
+\if :has_revocations
+SELECT json_build_array('revoked', name) FROM quorate.restricted;
+\endif
 -- The columns of the locale provider differ between the versions.
 SELECT json_build_array('locale', datname, pg_encoding_to_char(encoding), datcollate, datctype,
         CASE j ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE 'libc' END, coalesce(j ->> 'datlocale', j ->> 'daticulocale'))

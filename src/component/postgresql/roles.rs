@@ -158,13 +158,18 @@ pub fn lock_sql(roles: &BTreeSet<String>) -> String {
 }
 
 /// Returns the SQL that terminates the sessions of these roles on any server. It first gives a replica 10 s to replay [`lock_sql`], so
-/// that the clients cannot reconnect.
-pub fn terminate_sql(roles: &BTreeSet<String>) -> String {
+/// that the clients cannot reconnect. If they still can, it fails with the error `unreplayed`, if there is one.
+pub fn terminate_sql(roles: &BTreeSet<String>, unreplayed: Option<&str>) -> String {
     let names = array(roles.iter().map(String::as_str));
     let can_log_in = format!("EXISTS (SELECT FROM pg_roles WHERE rolname = ANY ({names}) AND rolcanlogin)");
+    let check = unreplayed.map_or_default(|error| {
+        let block =
+            format!("BEGIN IF {can_log_in} THEN RAISE EXCEPTION USING MESSAGE = {}; END IF; END", literal(error));
+        format!("DO {};\n", literal(&block))
+    });
     format!(
         "SET standard_conforming_strings = on;\nSET search_path = pg_catalog;\n\
-         SELECT {} FROM generate_series(1, 100)\n\\gexec\n\
+         SELECT {} FROM generate_series(1, 100)\n\\gexec\n{check}\
          SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity\n\
          WHERE usename = ANY ({names}) AND backend_type IN ('client backend', 'walsender');\n",
         literal(&format!("SELECT pg_sleep(0.1) WHERE {can_log_in}"))

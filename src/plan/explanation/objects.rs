@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::values;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, SUPERUSER};
 use crate::component::Sensitive;
 use crate::component::postgresql::{self, Object};
 use crate::health::Database;
@@ -75,16 +75,21 @@ pub(super) fn describe(situation: PlanInputs<'_>, plan: &Plan, difference: &Diff
     found
 }
 
-/// Describes the roles that an edit takes out of `connect` or `grants` of a restricted database.
+/// Describes the roles that an edit no longer admits to a restricted database.
 pub(super) fn lockouts(cluster: &Cluster, edits: &Edits) -> Vec<Message> {
     let of_database = |database: &crate::cluster::Database| {
         database.connect.as_ref()?;
         let name = database.name.as_str();
-        let names_roles = |key: &str| key == "connect" || (key.starts_with("grants[") && key.ends_with("].role"));
+        let names_roles =
+            |key: &str| matches!(key, "connect" | "owner") || (key.starts_with("grants[") && key.ends_with("].role"));
         let own = edits
             .of_kept_items()
             .filter(|(_, (list, item, key))| object_of(list, item) == Some(Object::Database(name)) && names_roles(key));
         let former = own.flat_map(|(edit, _)| edit.from.as_deref().unwrap_or_default().lines());
+        let has_left_group =
+            |edit: &Edit| edit.lists()[0].iter().any(|group| postgresql::is_admitted(cluster, database, group));
+        let members = edits.of_kept_items().filter(|(edit, (.., key))| *key == "member_of" && has_left_group(edit));
+        let former = former.chain(members.map(|(_, (_, role, _))| role)).filter(|role| *role != SUPERUSER);
         let is_lost = |role: &&str| !postgresql::is_admitted(cluster, database, role);
         let roles: Vec<String> = former.filter(is_lost).map(str::to_owned).collect();
         (!roles.is_empty()).then(|| Sensitive::Connect { database: name.to_owned(), roles }.to_message())

@@ -118,12 +118,14 @@ pub(crate) fn removed_roles(stage: &mut Stage) {
 /// The pool has one server connection, so each client gets that of the one before.
 pub(crate) fn pooled_state(stage: &mut Stage) {
     const STATE: &str = "SELECT current_user, coalesce(current_setting('app.tenant', true), ''), to_regclass('mine'), \
-        (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'), (SELECT count(*) FROM pg_prepared_statements WHERE from_sql)";
-    const LEAVE: &str =
-        "SET app.tenant = 7; CREATE TEMP TABLE mine (); SELECT pg_advisory_lock(1); PREPARE p AS SELECT; SET ROLE app";
+        (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'), current_setting('statement_timeout')";
+    // The reset needs longer than this timeout to drop the tables.
+    const LEAVE: &str = "SET app.tenant = 7; CREATE TEMP TABLE mine (); SELECT pg_advisory_lock(1); \
+        DO 'BEGIN FOR n IN 1..1000 LOOP EXECUTE format(''CREATE TEMP TABLE t%s (a text)'', n); END LOOP; END'; \
+        SET ROLE app; SET statement_timeout = 200";
     let leader = stage.leader();
     stage.sql(leader, "GRANT app TO lab").expect("the leader");
-    for (reset, seen) in [(Value::Null, "lab|||0|0"), (json!("off"), "app|7|mine|1|1")] {
+    for (reset, seen) in [(Value::Null, "lab|||0|0"), (json!("off"), "app|7|mine|1|200ms")] {
         stage.set("pgbouncer.pool_size", json!(1));
         stage.set("pgbouncer.reset", reset);
         stage.run(APPLY).exits(0);

@@ -30,7 +30,9 @@ fn sql(stage: &Stage, node: &str, statement: &str) -> String {
 
 /// Returns the names of the repository's files that match a pattern.
 fn files(stage: &Stage, pattern: &str) -> String {
-    stage.root("db04", &format!("find /mnt/shared -type f -name '{pattern}' | sort"))
+    let mut find = std::process::Command::new("sh");
+    find.args(["-c", r#"find "$0" -type f -name "$1" | sort"#]).arg(stage.shared()).arg(pattern);
+    Run::of(&mut find).exits(0).out
 }
 
 pub(super) fn run() {
