@@ -49,7 +49,7 @@ impl Side {
             Run::of(&mut client(&self.stage, &script)).exits(0).out.trim().parse().expect("a number")
         };
         if event == COMMITS {
-            return rate("pgbench -f <(echo 'INSERT INTO pooled VALUES (1)')");
+            return rate("echo 'INSERT INTO pooled VALUES (1)' | pgbench -f -");
         } else if POOLED.contains(&event) {
             return rate(&format!("pgbench -qi -s 8 && pgbench -p 6432 -M prepared -b {event}"));
         }
