@@ -315,7 +315,10 @@ fn found_and_ended(stage: &mut Stage, groups: &[&[Fault]]) {
             until("the preflight checks to pass", || [0, 11].contains(&stage.run(&["check"]).code).then_some(()));
         }
         if faults.iter().any(|fault| !matches!(fault.back, Back::Hand(_))) {
-            stage.run(APPLY).exits(0);
+            // Reverting a manual `archive_command` ends that archiving.
+            let ends_archiving = faults.iter().any(|fault| fault.says.0 == "patroni.commands");
+            let options = if ends_archiving { &["--remove-protection"][..] } else { &[] };
+            stage.run(&[APPLY, options].concat()).exits(0);
         }
         stage.wait_until_healthy();
     }
