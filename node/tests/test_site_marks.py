@@ -1,10 +1,9 @@
-"""The marks of two sites in a real repository. The shard `newest` runs these tests with a pgBackRest that has no `repo-put`."""
+"""The marks of two sites in a real repository."""
 
 import contextlib
 import json
 import os
 import shutil
-import subprocess
 from pathlib import Path
 from unittest import mock
 
@@ -12,7 +11,7 @@ from quorate_node.backup import take
 from quorate_node.common.texts import Refusal
 from quorate_node.patroni import members
 from quorate_node.pgbackrest import client as pgbackrest
-from quorate_node.pgbackrest import mark_store, site_mark, spool
+from quorate_node.pgbackrest import site_mark
 from quorate_node.pgbackrest.records import Records
 from quorate_node.postgresql.privileges import as_postgres
 from quorate_node.sites import guard
@@ -50,7 +49,7 @@ class Marks(test_restore.ScratchCluster):
         return as_postgres(lambda: pgbackrest.run(self.site, *arguments))
 
     def failing(self, command, code):
-        """Makes one command of pgBackRest fail. With the code 48, it does not exist."""
+        """Makes one command of pgBackRest fail."""
         real = pgbackrest.command
 
         def replaced(site, *arguments):
@@ -77,20 +76,14 @@ class Marks(test_restore.ScratchCluster):
         self.timer(TOKYO)
         self.assertEqual(self.verdict(), Verdict.ALLOWED)
         self.timer(OSAKA, 900, 12)
-        has_repo_put = subprocess.run(["pgbackrest", "help", "repo-put"], capture_output=True).returncode == 0
-        old = list(self.root.glob("repository/quorate-lab-*"))
         self.assertEqual(self.verdict(), Verdict.REPLACED)
-        self.assertEqual(len(old), 2 if has_repo_put else 0)
-        for path in old:
-            self.assertIn("900", path.read_text())
-            path.unlink()
         self.pgbackrest("--type=full", "--repo1-retention-full=1", "backup")
         self.assertEqual(self.verdict(), Verdict.REPLACED)
         self.assertRaises(Refusal, self.timer, TOKYO)
 
         self.upgrade()
         self.assertRaises(Refusal, self.timer, TOKYO)
-        with self.leader(OSAKA, 900, has_site=False), self.failing("repo-put", 48):
+        with self.leader(OSAKA, 900, has_site=False):
             self.assertTrue(as_postgres(lambda: site_mark.record_timeline(self.site)))
         self.pgbackrest("--type=full", "--repo1-retention-full=1", "backup")
         self.assertEqual(len(list(self.root.glob("repository/archive/lab/*-*"))), 1)
@@ -108,7 +101,7 @@ class Marks(test_restore.ScratchCluster):
 
         with self.leader(OSAKA, 900, 12) as history:
             self.pgbackrest("archive-push", str(history))
-        with self.failing("archive-push", 103), self.failing("repo-put", 48):
+        with self.failing("archive-push", 103):
             self.timer(OSAKA, 900, 12)
         self.assertIn("103", failure.read_text())
         self.assertEqual(self.verdict(), Verdict.UNVERIFIED)
@@ -117,25 +110,24 @@ class Marks(test_restore.ScratchCluster):
         self.assertEqual(self.verdict(), Verdict.REPLACED)
 
     def test_the_marks_of_an_earlier_release_count_until_they_are_superseded(self):
-        with self.failing("repo-put", 48):
-            self.timer(TOKYO)
-            self.write_as_earlier_release(OSAKA, 900, 12)
-            self.assertEqual(self.verdict(), Verdict.REPLACED)
-            # A cluster without a second site takes the repository over, although it cannot overwrite these files.
-            for has_site, expected in ((True, Verdict.REPLACED), (False, Verdict.ALLOWED)):
-                with self.leader(TOKYO, has_site=has_site):
-                    self.assertTrue(as_postgres(lambda: site_mark.record_timeline(self.site)))
-                self.assertEqual(self.verdict(), expected)
-            self.timer(TOKYO)
+        self.timer(TOKYO)
+        self.write_as_earlier_release(OSAKA, 900, 12)
+        self.assertEqual(self.verdict(), Verdict.REPLACED)
+        # A cluster without a second site takes the repository over, although it cannot overwrite these files.
+        for has_site, expected in ((True, Verdict.REPLACED), (False, Verdict.ALLOWED)):
+            with self.leader(TOKYO, has_site=has_site):
+                self.assertTrue(as_postgres(lambda: site_mark.record_timeline(self.site)))
+            self.assertEqual(self.verdict(), expected)
+        self.timer(TOKYO)
 
-            # A replaced site of the earlier release does not see the promotion, and keeps writing its own marks.
-            self.timer(OSAKA, 1000, 12)
-            self.write_as_earlier_release(TOKYO, 0, 2)
-            self.assertEqual(self.verdict(), Verdict.REPLACED)
+        # A replaced site of the earlier release does not see the promotion, and keeps writing its own marks.
+        self.timer(OSAKA, 1000, 12)
+        self.write_as_earlier_release(TOKYO, 0, 2)
+        self.assertEqual(self.verdict(), Verdict.REPLACED)
 
     def test_superseded_files_stay_superseded_after_damage_and_after_an_upgrade(self):
         self.write_as_earlier_release(OSAKA, 900, 12)
-        with self.failing("repo-put", 48), self.leader(TOKYO, has_site=False):
+        with self.leader(TOKYO, has_site=False):
             as_postgres(lambda: site_mark.record_timeline(self.site))
             (mark,) = self.root.glob("repository/archive/lab/*/quorate-*")
             mark.write_bytes(b"")
@@ -161,23 +153,15 @@ class Marks(test_restore.ScratchCluster):
                 with mock.patch.object(pgbackrest, "accepting_corrupt_pages", side_effect=AssertionError):
                     self.assertTrue(as_postgres(lambda: take.expire(self.site, Records(self.site, "place"), []) or info.called))
 
-    def test_a_full_state_directory_does_not_prevent_the_earlier_files(self):
-        mark = mark_store.Mark("1", 900, 2, OSAKA)
-        stored = mark_store.Stored([], "", False, {"leader": "", "promoted": ""}, "")
-        with mock.patch.object(spool, "write_text", side_effect=OSError), mock.patch.object(mark_store, "write_earlier_files") as write:
-            self.assertRaises(OSError, mark_store.write, self.site, mark, stored)
-        write.assert_called_once()
-
     def test_a_damaged_mark_in_an_encrypted_repository_is_written_again(self):
         shutil.rmtree(self.root / "repository/archive")
         shutil.rmtree(self.root / "repository/backup")
         configuration = Path(self.site.configuration)
         configuration.write_text(configuration.read_text().replace("[lab]", "repo1-cipher-type=aes-256-cbc\nrepo1-cipher-pass=x\n[lab]"))
         self.pgbackrest("stanza-create")
-        with self.failing("repo-put", 48):
+        self.timer(TOKYO)
+        for length in (0, 40):
+            os.truncate(next(self.root.glob("repository/archive/lab/*/quorate-*")), length)
+            self.assertEqual(self.verdict(), Verdict.UNVERIFIED)
             self.timer(TOKYO)
-            for length in (0, 40):
-                os.truncate(next(self.root.glob("repository/archive/lab/*/quorate-*")), length)
-                self.assertEqual(self.verdict(), Verdict.UNVERIFIED)
-                self.timer(TOKYO)
-                self.assertEqual(self.verdict(), Verdict.ALLOWED)
+            self.assertEqual(self.verdict(), Verdict.ALLOWED)

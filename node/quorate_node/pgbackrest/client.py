@@ -28,7 +28,7 @@ SFTP_OPEN_FAILED = re.compile(r"unable to open file '(.+?)' for read(?:: libssh2
 # that on standard output, ahead of the result.
 OPTION_WARNINGS = re.compile(r"\A(?:P00 +WARN: .*\n)+")
 # The commands that change the repository.
-WRITING = {"archive-push", "backup", "check", "expire", "repo-put", "stanza-create", "stanza-upgrade"}
+WRITING = {"archive-push", "backup", "check", "expire", "stanza-create", "stanza-upgrade"}
 # pgBackRest's exit codes.
 FILE_MISSING = 55
 CRYPTO_ERROR = 95

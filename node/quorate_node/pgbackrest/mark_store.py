@@ -1,8 +1,8 @@
 """Stores the mark of the active site's leader in the backup repository. `site_mark.py` decides what it means.
 
 pgBackRest has no command that stores an arbitrary file. `archive-push` accepts a file that is no WAL segment, and replaces it
-in the directory of the current cluster's archive. Earlier releases wrote two files at the top of the repository with
-`repo-put`, which pgBackRest 2.60 has removed. A site that is not updated yet knows only those.
+in the directory of the current cluster's archive. Earlier releases wrote two files at the top of the repository,
+which are only read.
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ from __future__ import annotations
 import contextlib
 import json
 import re
-import subprocess
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -28,8 +27,6 @@ if TYPE_CHECKING:
 NAME = "quorate-site-mark"
 # This file in the state directory has the last mark that this node has tried to store.
 LOCAL_COPY = "site-mark"
-# pgBackRest's exit code for a command that it does not have.
-COMMAND_INVALID = 48
 
 
 class Mark(NamedTuple):
@@ -39,9 +36,6 @@ class Mark(NamedTuple):
     timeline: int
     # The URL of the leader's Patroni.
     member: str
-
-    def earlier_files(self) -> dict[str, str]:
-        return {"leader": json.dumps(self._asdict()), "promoted": str(self.promoted_at)}
 
 
 class Stored(NamedTuple):
@@ -55,7 +49,7 @@ class Stored(NamedTuple):
     local_copy: str
 
     def unsuperseded(self, name: str) -> str:
-        """The writer of a mark records the earlier files, which it may be unable to overwrite. They count only if they have changed."""
+        """The writer of a mark records the earlier files, which it cannot overwrite. They count only if they have changed."""
         with contextlib.suppress(ValueError, LookupError, TypeError):
             # A damaged mark must not revive them. With SFTP, the mark is also missing while it is replaced.
             if json.loads(self.text if parse(self.text) else self.local_copy)["supersedes"][name] == self.earlier_files[name]:
@@ -98,7 +92,7 @@ def read(site: Site, seconds: float = REQUEST_SECONDS) -> Stored:
 
     # A failover waits for these requests, so they overlap.
     with ThreadPoolExecutor(2) as pool:
-        requests = {name: pool.submit(get, "--raw", earlier_path(site, name)) for name in ("leader", "promoted")}
+        requests = {name: pool.submit(get, "--raw", f"quorate-{site.stanza}-{name}") for name in ("leader", "promoted")}
         names = pgbackrest.run(site, "repo-ls", f"archive/{site.stanza}", seconds=seconds).split()
         archives = sorted((name for name in names if re.fullmatch(r"[0-9.]+-[0-9]+", name)), key=lambda name: -int(name.partition("-")[2]))
         texts = ((get(f"archive/{site.stanza}/{archive}/{NAME}"), archive) for archive in archives)
@@ -113,10 +107,6 @@ def read_local_copy(site: Site) -> str:
     return ""
 
 
-def earlier_path(site: Site, name: str) -> str:
-    return f"quorate-{site.stanza}-{name}"
-
-
 def has(stored: Stored, mark: Mark) -> bool:
     return stored.is_in_newest and parse(stored.text) == stored.leader == mark and stored.promoted_at == mark.promoted_at
 
@@ -125,25 +115,10 @@ def write(site: Site, mark: Mark, stored: Stored) -> None:
     """Writes the files that do not have the mark yet."""
     is_current = has(stored, mark)
     text = stored.text if is_current else json.dumps({**mark._asdict(), "supersedes": stored.earlier_files})
-    try:
-        if text != stored.local_copy:
-            spool.write_text(f"{site.state}/{LOCAL_COPY}", text)
-        if not is_current:
-            with tempfile.TemporaryDirectory(dir=site.state) as directory:
-                path = Path(directory, NAME)
-                path.write_text(f"{text}\n", encoding="utf-8")
-                pgbackrest.push_file(site, str(path), REQUEST_SECONDS)
-    finally:
-        write_earlier_files(site, mark, stored)
-
-
-def write_earlier_files(site: Site, mark: Mark, stored: Stored) -> None:
-    for name, text in mark.earlier_files().items():
-        if stored.earlier_files[name] != text:
-            command = pgbackrest.command(site, "--raw", "repo-put", earlier_path(site, name))
-            try:
-                result = subprocess.run(command, input=f"{text}\n", capture_output=True, errors="replace", timeout=REQUEST_SECONDS)
-            except subprocess.TimeoutExpired:
-                raise TimeoutError(f"pgbackrest did not finish within {REQUEST_SECONDS} s") from None
-            if result.returncode not in (0, COMMAND_INVALID):
-                raise pgbackrest.PgbackrestError(result.returncode, result.stdout + result.stderr)
+    if text != stored.local_copy:
+        spool.write_text(f"{site.state}/{LOCAL_COPY}", text)
+    if not is_current:
+        with tempfile.TemporaryDirectory(dir=site.state) as directory:
+            path = Path(directory, NAME)
+            path.write_text(f"{text}\n", encoding="utf-8")
+            pgbackrest.push_file(site, str(path), REQUEST_SECONDS)
