@@ -4,41 +4,29 @@ from __future__ import annotations
 
 import contextlib
 import json
-import subprocess
 
 from ..common import texts
 from ..pgbackrest import access, chain, repository
 from ..pgbackrest import client as pgbackrest
-from ..pgbackrest.records import role
 from . import check, expire, take, trial
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ..pgbackrest.site import Settings, Site
-    from ..protocol import BackupListing, BackupReport, BackupTask, Notice
+    from ..protocol import BackupListing, BackupReport, BackupTask
 
 # The script that starts the timer's backups. A requested backup uses its settings, because the inventory may have pending changes.
 SCRIPT = "/usr/local/sbin/quorate-backup"
 
 
-def installed_settings() -> Settings | None:
-    """Returns None if the script is the shell script of an early release."""
+def installed_settings() -> Settings:
+    """The shell script of an early release has no settings."""
     try:
         with open(SCRIPT, encoding="utf-8") as file:
-            text = file.read().partition("\nSETTINGS = ")[2]
-    except FileNotFoundError:
+            settings: Settings = json.JSONDecoder().raw_decode(file.read().partition("\nSETTINGS = ")[2])[0]
+    except (FileNotFoundError, ValueError):
         raise texts.Refusal("not_set_up") from None
-    return json.JSONDecoder().raw_decode(text)[0] if text else None
-
-
-def run_shell_script(site: Site, command: str) -> BackupReport:
-    """Lets that script do the work, because this program cannot maintain its state."""
-    own = role(site)
-    result = subprocess.run([SCRIPT, command], stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", errors="replace")
-    if result.returncode != 0:
-        raise OSError(result.stderr.strip())
-    notices: list[Notice] = [{"message": "{line}", "hint": "", "arguments": {"line": line}} for line in result.stdout.splitlines()]
-    return {"is_leader": own is not None and own.is_leader, "is_full": command == "full", "notices": notices}
+    return settings
 
 
 def list_backups(site: Site) -> BackupListing:
@@ -66,8 +54,7 @@ def perform(site: Site, task: BackupTask) -> object:
         with repository.exit_if_hung(check.READ_LIMIT):
             return access.first_fault(site, is_thorough=False)
     command = ("full" if task["is_full"] else "incr") if task["kind"] == "take" else "check"
-    if (settings := installed_settings()) is None:
-        return run_shell_script(site, command)
+    settings = installed_settings()
     taken = None if command == "check" else take.take_on_request(site, settings, command)
     is_leader = check.check(site, settings) if command == "check" else taken is not None
     report: BackupReport = {"is_leader": is_leader, "is_full": taken == "full", "notices": texts.REPORTED}
