@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+import ctypes.util
+import functools
 import os
 import re
 import ssl
 import tempfile
 import time
+from typing import NamedTuple
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any
-
     from ..protocol import CertificateDetails, CertificateFile, CertificateValidation
 
 # X509_V_FLAG_PARTIAL_CHAIN. The root CA of the clients is not known, so an intermediate CA serves as the trust anchor.
@@ -20,22 +21,57 @@ PARTIAL_CHAIN = 0x80000
 # The private key that `quorate certs request` creates.
 REQUESTED_KEY = "/etc/patroni/tls/server.pem"
 
+# The OpenSSL library that `ssl` has loaded. `ssl` decodes only a peer's or a CA's certificate, and a host can lack the `openssl` program.
+LIBCRYPTO = functools.cache(lambda: ctypes.CDLL(ctypes.util.find_library("crypto")))
 
-def decode(path: str) -> dict[str, Any]:
-    """Returns the fields of the first certificate in a file. The standard library has no public function for this."""
-    return dict(ssl._ssl._test_decode_cert(path))  # type: ignore[attr-defined]
+# XN_FLAG_FN_LN | XN_FLAG_SEP_MULTILINE | ASN1_STRFLGS_UTF8_CONVERT: a line such as `commonName=db01` for each part of a name.
+NAME_FORMAT = ctypes.c_ulong(0x200000 | 0x40000 | 0x10)
+
+
+class Certificate(NamedTuple):
+    subject: list[str]
+    issuer: list[str]
+    serial: str
+    not_after: str
+
+
+def call(name: str, *arguments: object) -> ctypes.c_void_p:
+    """The result is meaningful only if the function returns a pointer."""
+    function = LIBCRYPTO()[name]
+    function.restype = ctypes.c_void_p
+    return ctypes.c_void_p(function(*arguments))
+
+
+def decode(pem: str) -> Certificate:
+    """Raises ValueError if the certificate is damaged."""
+    der = ssl.PEM_cert_to_DER_cert(pem)
+    if not (certificate := call("d2i_X509", None, ctypes.byref(ctypes.c_char_p(der)), ctypes.c_long(len(der)))):
+        call("ERR_clear_error")
+        raise ValueError("the certificate is damaged")
+
+    def text(getter: str, printer: str, *options: object) -> str:
+        stream, buffer = call("BIO_new", call("BIO_s_mem")), ctypes.create_string_buffer(4 * len(der) + 4096)
+        call(printer, stream, call(getter, certificate), *options)
+        call("BIO_read", stream, buffer, len(buffer))
+        call("BIO_free", stream)
+        return buffer.value.decode("utf-8", "replace")
+
+    subject, issuer = (text(f"X509_get_{name}_name", "X509_NAME_print_ex", 0, NAME_FORMAT).splitlines() for name in ("subject", "issuer"))
+    serial, not_after = text("X509_get0_serialNumber", "i2a_ASN1_INTEGER"), text("X509_get0_notAfter", "ASN1_TIME_print")
+    call("X509_free", certificate)
+    return Certificate(subject, issuer, serial, not_after)
 
 
 def describe(file: CertificateFile) -> CertificateDetails:
     details: CertificateDetails = {"purpose": file["purpose"], "path": file["path"], "days_left": None, "issuer": "", "serial": ""}
     try:
-        fields = decode(file["path"])
-    except ssl.SSLError:
+        certificate = decode(read_chain(file["path"])[0])
+    except (OSError, LookupError, ValueError):
         return details
-    issuer = dict(pair for part in fields["issuer"] for pair in part)
-    details["days_left"] = int((ssl.cert_time_to_seconds(fields["notAfter"]) - time.time()) // 86400)
+    issuer = dict(part.partition("=")[::2] for part in certificate.issuer)
+    details["days_left"] = int((ssl.cert_time_to_seconds(certificate.not_after) - time.time()) // 86400)
     details["issuer"] = issuer.get("commonName") or ", ".join(issuer.values())
-    details["serial"] = fields["serialNumber"]
+    details["serial"] = certificate.serial
     return details
 
 
@@ -50,11 +86,8 @@ def read_chain(path: str) -> list[str]:
 
 
 def subject_and_issuer(certificate: str) -> tuple[str, str]:
-    with tempfile.NamedTemporaryFile("w") as file:
-        print(certificate, file=file, flush=True)
-        fields = decode(file.name)
-    subject, issuer = (", ".join(f"{key}={value}" for part in fields[name] for key, value in part) for name in ("subject", "issuer"))
-    return subject, issuer
+    fields = decode(certificate)
+    return ", ".join(fields.subject), ", ".join(fields.issuer)
 
 
 def matches_key(certificate: str, key: str) -> bool:
@@ -171,12 +204,15 @@ def validate(request: CertificateValidation) -> None:
         except ssl.SSLError as error:
             raise files.error("ssl_ca_file", f"could not load the CA certificates: {error.reason or error}") from None
     certificate, live = files.path("ssl_cert_file"), files.live("ssl_cert_file")
-    expiry = decode(certificate)["notAfter"]
+    chain = read_chain(certificate)
+    try:
+        expiry = decode(chain[0]).not_after
+    except (LookupError, ValueError):
+        raise files.error("ssl_cert_file", "the file has no valid certificate") from None
     if ssl.cert_time_to_seconds(expiry) < time.time() and not request["allow_expired"]:
         raise files.error("ssl_cert_file", f"the certificate has expired: it was valid until {expiry}")
     if certificate == live and not request["is_new"]:
         return
-    chain = read_chain(certificate)
     lost = certificate != live and os.path.exists(live) and lost_issuer(chain, read_chain(live))
     if lost:
         raise OSError(
