@@ -27,10 +27,9 @@ def main(arguments: list[str]) -> int:
     elif subcommand == "backup":
         from .backup import main as backup
 
-        node, bin_dir, repository, at, patroni_python, *command = rest
-        return backup.main(
-            {"node": node, "bin_dir": bin_dir, "repository": repository, "at": at, "patroni_python": patroni_python}, command
-        )
+        # The fifth setting, Patroni's interpreter, is not needed.
+        node, bin_dir, repository, at, _, *command = rest
+        return backup.main({"node": node, "bin_dir": bin_dir, "repository": repository, "at": at}, command)
     elif subcommand == "slots":
         from .patroni import slots
 

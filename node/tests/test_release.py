@@ -181,9 +181,9 @@ class Configuration(unittest.TestCase):
     def test_the_closing_rules_come_first_and_leave_no_trace(self):
         tags = "tags:\n  nofailover: false\n  nosync: false\n"
         closed = standing.changed(self.TEXT, tags + "  os_change: 'closed'\n", self.CLOSING)
-        rules = configuration.find(closed, "postgresql", "pg_hba")
-        self.assertEqual(rules, [f"host all all all reject {standing.MARK}", "local all postgres peer"])
-        self.assertEqual(configuration.find(closed, "tags", "os_change"), "closed")
+        parsed = configuration.parse(closed)
+        self.assertEqual(parsed["postgresql"]["pg_hba"], [f"host all all all reject {standing.MARK}", "local all postgres peer"])
+        self.assertEqual(parsed["tags"]["os_change"], "closed")
         self.assertEqual(standing.changed(closed, tags + "  os_change: 'closed'\n", self.CLOSING), closed)
         self.assertEqual(standing.changed(closed, tags, ""), self.TEXT)
 

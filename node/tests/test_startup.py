@@ -170,7 +170,7 @@ class Startup(unittest.TestCase):
 
     def test_a_tablespace_directory_of_the_leader(self):
         paths = [str(self.home), str(self.home / "new"), "/nonexistent/space"]
-        found = as_server(lambda: startup.examine({"server": False, "tablespaces": paths, "files": []}, PATIENCE))["obstacles"]
+        found = as_server(lambda: startup.examine({"server": False, "tablespaces": paths, "files": []}, {}, PATIENCE))["obstacles"]
         self.assertEqual([(obstacle["path"], obstacle["can_create"]) for obstacle in found], [(paths[1], True), (paths[2], False)])
 
     def test_the_shared_memory_must_fit(self):

@@ -99,7 +99,7 @@ def keeps_standbys(manifest: Manifest, side: Side) -> bool:
 def accepts_new_side(manifest: Manifest) -> bool:
     """Returns whether the etcd that runs now would serve quorate's Patroni. Only a definite refusal counts as no."""
     program, is_refused = manifest["patroni"]["new"], False
-    for address in configuration.read("etcd3", "hosts", path=state.kept("new", program["configuration"]), python=program["python"]):
+    for address in configuration.read("etcd3", "hosts", path=state.kept("new", program["configuration"])):
         urls = [f"http://{address}/{prefix}/kv/range" for prefix in ("v3", "v3beta", "v3alpha")]
         try:
             statuses = [rest.request_once("POST", url, '{"key": "AA=="}', 10, {})["status"] for url in urls]

@@ -90,14 +90,14 @@ def encode(text: str) -> str:
 
 
 class Store:
-    def __init__(self, prefix: str, patroni_python: str) -> None:
-        self.prefix, self.patroni_python = prefix, patroni_python
+    def __init__(self, prefix: str) -> None:
+        self.prefix = prefix
 
     def post(self, method: str, **body: object) -> dict[str, Any]:
         """Sends the request as postgres, because that user can change the addresses and the paths in patroni.yml."""
 
         def send() -> dict[str, Any]:
-            settings = configuration.read("etcd3", python=self.patroni_python)
+            settings = configuration.read("etcd3")
             return etcd.PatroniSession(settings, self.prefix + KEY, ETCD_SECONDS).post(method, body)
 
         return as_postgres(send)
@@ -117,7 +117,7 @@ class Store:
 def run_rehearse(site: Site, settings: Settings, arguments: list[str]) -> int:
     """Arguments: the interval in seconds, and the prefix of Patroni's keys in etcd."""
     _command, interval, prefix = arguments
-    store = Store(prefix, settings["patroni_python"])
+    store = Store(prefix)
     view, now = store.read(), int(time.time())
     if view.record and view.record[:2] == ("running", site.node):
         # That rehearsal was killed. Its claim would block the other nodes.

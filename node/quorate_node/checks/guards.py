@@ -6,8 +6,7 @@ import re
 import subprocess
 
 from ..common import process
-from ..patroni.configuration import PATRONI_CONFIGURATION
-from .startup import read
+from ..patroni import configuration
 
 # With this variable, `reserve-timelines.py` exits as soon as it is loaded.
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C.UTF-8", "QUORATE_GUARD_TEST": "1"}
@@ -23,10 +22,10 @@ def error_of(command: list[str], seconds: int) -> str | None:
 
 def unusable(seconds: int) -> dict[str, str]:
     """Returns the error of each script that fails, by its path."""
-    commands = " ".join(re.findall(r"(?m)^ *pre_promote:.*", read(PATRONI_CONFIGURATION)))
     pid = process.run(["systemctl", "show", "--property=MainPID", "--value", "patroni.service"], seconds).strip()
     if pid == "0":
         return {}
+    commands = str(configuration.read("postgresql", "pre_promote"))
     # setpriv itself would execute a file with root's capabilities.
     as_postgres = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "env"]
     errors = {}

@@ -85,10 +85,10 @@ def vrrp(keepalived: list[Process], vip: str) -> Vrrp | None:
 
 
 def patroni_tags() -> dict[str, str]:
-    """Returns the tags in Patroni's configuration file, if it has them in block style."""
+    """Returns the tags in Patroni's configuration file, as text."""
     if not isinstance(tags := configuration.read("tags"), dict):
         raise LookupError("tags")
-    return {name: str(value) for name, value in tags.items() if value is not None}
+    return {name: value if isinstance(value, str) else json.dumps(value) for name, value in tags.items() if value is not None}
 
 
 def etcd_users(query: EtcdUsersQuery, seconds: int) -> EtcdUsers:

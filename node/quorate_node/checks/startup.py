@@ -244,14 +244,11 @@ def server_obstacles(programs: str, data: str, scratch: str, seconds: float, *, 
         yield from obstacles
 
 
-def examine(query: StartupQuery, seconds: int) -> Record:
+def examine(query: StartupQuery, paths: dict[str, str], seconds: int) -> Record:
     """Runs as postgres, who can change the paths in Patroni's file."""
     missing = [path for path in query["tablespaces"] if not is_usable(path) or os.stat(path).st_uid != os.geteuid()]
     obstacles: list[Record] = [{"kind": "tablespace", "path": path, "can_create": can_create(path)} for path in missing]
-    paths = {}
-    with contextlib.suppress(OSError):
-        paths = {key: configuration.configured_directory(key) for key in ("bin_dir", "data_dir")}
-    if not query["server"] or not paths:
+    if not paths:
         return {"obstacles": obstacles}
     skips_trial = query.get("skips_trial", False)
     obstacles += server_obstacles(paths["bin_dir"], paths["data_dir"], SOCKET_DIRECTORY, seconds, skips_trial=skips_trial)
@@ -318,7 +315,10 @@ def file_error(check: FileCheck, seconds: int) -> Iterator[Record]:
 
 def collect(query: StartupQuery, seconds: int) -> Record:
     """Runs in a thread of its own. `probe.py` waits for it as long as for the other queries."""
-    result = as_account("postgres", lambda: examine(query, seconds), 5 * seconds) if query["server"] or query["tablespaces"] else {}
+    paths = {}
+    with contextlib.suppress(OSError):
+        paths = {key: configuration.configured_directory(key) for key in ("bin_dir", "data_dir") if query["server"]}
+    result = as_account("postgres", lambda: examine(query, paths, seconds), 5 * seconds) if query["server"] or query["tablespaces"] else {}
     found = result.get("obstacles")
     of_files = [obstacle for check in query["files"] for obstacle in file_error(check, seconds)]
     return {**result, "obstacles": (found if isinstance(found, list) else []) + of_files}

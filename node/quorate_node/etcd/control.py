@@ -50,8 +50,8 @@ def patroni_access(operation: EtcdOperationEnableAuth) -> EtcdAccess:
     if access := operation["access"]:
         return access
 
-    namespace, scope = (configuration.required(key, python=operation["python"]) for key in ("namespace", "scope"))
-    return {"login": configuration.login(operation["python"], "etcd3"), "key_prefix": f"{namespace}/{scope}"}
+    namespace, scope = (configuration.required(key) for key in ("namespace", "scope"))
+    return {"login": configuration.login("etcd3"), "key_prefix": f"{namespace}/{scope}"}
 
 
 def enable_auth(etcd: Etcd, access: EtcdAccess) -> None:

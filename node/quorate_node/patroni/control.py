@@ -35,7 +35,7 @@ def source(module: str) -> str:
 
 
 def send(request: PatroniRequest, method: str, path: str, body: Mapping[str, object]) -> HttpResponse:
-    login, url = configuration.login(request["python"], "restapi", "authentication"), request["url"] + path
+    login, url = configuration.login("restapi", "authentication"), request["url"] + path
     credentials = base64.b64encode(f"{login['name']}:{login['password']}".encode()).decode()
     try:
         reply = rest.request(method, url, json.dumps(body), request["seconds"], f"Basic {credentials}")
@@ -52,7 +52,7 @@ def stop_writer() -> None:
 
 def prepare_switchover(request: PatroniRequest, writer: OutageWriter) -> None:
     """Does the slow work before PgBouncer is paused: it reads the login, and starts clients that write through the VIP."""
-    configuration.login(request["python"], "restapi", "authentication")
+    configuration.login("restapi", "authentication")
     stop_writer()
     command = [request["python"], "-I", "-c", source("patroni.child")]
     child = subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)

@@ -19,8 +19,6 @@ if TYPE_CHECKING:
         repository: str
         # The time of the daily backup, as HH:MM.
         at: str
-        # Patroni's interpreter, which has PyYAML.
-        patroni_python: str
 
 
 CONFIGURATION = "/etc/pgbackrest/pgbackrest.conf"

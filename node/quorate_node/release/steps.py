@@ -68,7 +68,7 @@ def on_server(step: ReleaseStep) -> object:
     if step["kind"] == "rebuild":
         return rebuild_leader(server, step["changed"])
     if step["kind"] == "rehearse":
-        login = configuration.login(configuration.recorded_python(), "postgresql", "authentication", "replication")
+        login = configuration.login("postgresql", "authentication", "replication")
         changed = step["changed"]
         return as_postgres(lambda: rehearsal.rehearse(server, data, login, changed))
     if step["kind"] == "set_work":

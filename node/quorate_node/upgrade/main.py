@@ -297,7 +297,7 @@ def perform(name: str, step: UpgradeStep) -> object:
     if step["kind"] == "status":
         return status(name)
     if step["kind"] == "rehearse":
-        login = configuration.login(step["setup"]["patroni_python"], "postgresql", "authentication", "replication")
+        login = configuration.login("postgresql", "authentication", "replication")
         return as_postgres(lambda: rehearsal.rehearse(step, login))
     with locked():
         if step["kind"] == "prepare":
