@@ -3,7 +3,7 @@
 //! Everything that can fail without affecting clients comes first, on all hosts at once: downloads, builds, packages, and the
 //! validation of staged files. Only then are files activated and services restarted, with a health check after each action.
 
-use super::database::backlog;
+use super::database::{backlog, roles};
 use super::error::ApplyError;
 use super::install::build::BuildPlan;
 use super::install::supply::{self, Supplies};
@@ -79,8 +79,11 @@ async fn apply_stage(
                 // This run or an interrupted one may have changed a login.
                 let reconnected = Box::pin(pooler::reconnect(&run)).await;
                 let mut findings = findings.and_then(|findings| reconnected.map(|()| findings))?;
-                // The sessions may have been server connections of PgBouncer, which are closed now.
-                if context.cluster.has_pooler() && findings.iter().any(|finding| finding.id == sessions::REVOKED) {
+                if !run.observation.plan.roles.is_empty() {
+                    Box::pin(roles::terminate_shut_out_sessions(&run)).await?;
+                }
+                // Those two steps may have closed the sessions.
+                if findings.iter().any(|finding| finding.id == sessions::REVOKED) {
                     findings = Box::pin(health::all_checks_pass(&run)).await?;
                 }
                 Ok((findings, record::write_generation(&run, run_id).await?))

@@ -87,7 +87,10 @@ impl ToMessage for Sensitive {
                 )
             }
             Self::Connect { database, roles } => {
-                msg!("these roles can no longer connect to database {database}: {roles}", roles = roles.join(", "))
+                msg!(
+                    "these roles lose their sessions, and can no longer connect to database {database}: {roles}",
+                    roles = roles.join(", ")
+                )
             }
             Self::DroppedDatabase(name) => {
                 msg!("database {name} no longer exists, and would be replaced by an empty one")

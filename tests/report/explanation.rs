@@ -253,7 +253,7 @@ fn a_new_default_of_durability_is_named() {
 fn changes_of_who_may_connect_need_approval() {
     let shop =
         |keys: &str| format!("postgresql: {{roles: [app, report], databases: [{{name: shop, owner: app, {keys}}}]}}");
-    let lockout = ["these roles can no longer connect to database shop: report"];
+    let lockout = ["these roles lose their sessions, and can no longer connect to database shop: report"];
     for admitted in ["connect: [report]", "connect: [], grants: [{role: report, access: read}]"] {
         assert_eq!(english(&between(&shop(admitted), &shop("connect: []")).lockouts), lockout, "{admitted}");
         let opened = between(&shop(admitted), &shop(""));
@@ -272,7 +272,20 @@ fn a_former_owner_or_member_is_named_as_locked_out() {
         format!("postgresql: {{roles: {roles}, databases: [{{name: shop, owner: {owner}, connect: [readers]}}]}}")
     };
     let lockouts = between(&inventory("readers", "app"), &inventory("", "readers")).lockouts;
-    assert_eq!(english(&lockouts), ["these roles can no longer connect to database shop: app, report"]);
+    assert_eq!(
+        english(&lockouts),
+        ["these roles lose their sessions, and can no longer connect to database shop: app, report"]
+    );
+}
+
+#[test]
+fn the_members_of_a_group_that_leaves_connect_are_named() {
+    let inventory = |connect: &str| {
+        let roles = "[app, readers, {name: team, member_of: [readers]}, {name: report, member_of: [team]}]";
+        format!("postgresql: {{roles: {roles}, databases: [{{name: shop, owner: app, connect: [{connect}]}}]}}")
+    };
+    let lockouts = english(&between(&inventory("readers"), &inventory("")).lockouts).concat();
+    assert!(lockouts.ends_with("database shop: readers, report, team"), "{lockouts}");
 }
 
 #[test]

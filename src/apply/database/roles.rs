@@ -1,15 +1,18 @@
 //! Creates and updates roles and databases on the leader.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 
 use super::sql;
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
-use crate::apply::wait::health;
+use crate::apply::wait::{health, state};
 use crate::apply::{call, record};
-use crate::cluster::{NodeRole, POOLER_ROLE, REPLICATION_ROLE, REWIND_ROLE, Secret, SecretName, UNKNOWN_PASSWORD};
+use crate::cluster::{
+    NodeName, NodeRole, POOLER_ROLE, REPLICATION_ROLE, REWIND_ROLE, Secret, SecretName, UNKNOWN_PASSWORD,
+};
 use crate::component::postgresql::{self, Object};
 use crate::component::{Content, Inputs, Sensitive};
 use crate::host::Host;
@@ -101,17 +104,36 @@ pub(crate) async fn disable_removed_roles(run: &Run<'_>) -> Result<(), ApplyErro
         return Ok(());
     }
     let title = msg!("terminating the sessions of the removed roles");
-    let unreplayed = msg!("a removed role can still log in; with two sites, apply the active one first");
-    // A server that does not run has no sessions.
-    let running = run.hosts_with(NodeRole::Database);
-    let running = running.filter(|host| run.observation.cluster_state.databases.contains_key(&host.name));
+    let (planned, state) = (&run.observation.cluster_state, state::query(run).await);
+    let unreplayed = if planned.is_standby {
+        msg!("a removed role can still log in; apply the active site first, and wait until this site has replayed that")
+    } else {
+        msg!("a removed role can still log in; run `quorate apply` again when this server has replayed the change")
+    };
+    // A server that does not run has no sessions. This run may have started some.
+    let runs = |name: &NodeName| planned.databases.contains_key(name) || state.is_well(name);
     let terminate = async |host: &Host| {
-        // A delayed replica must not fail the run.
-        let is_leader = run.observation.cluster_state.leader.as_ref() == Some(&host.name);
-        let script = postgresql::terminate_sql(&roles, is_leader.then(|| unreplayed.english()));
+        // A delayed or broken replica serves no clients, and must not fail the run that repairs it.
+        let serves = state.leader.as_ref() == Some(&host.name) || state.streaming.contains(&host.name);
+        let script = postgresql::terminate_sql(&roles, serves.then(|| unreplayed.english()));
+        let call = sql::execute(run, &host.name, title.clone(), &script)?;
+        call::perform(run.events, host, call.timeout(Duration::from_secs(120))).await
+    };
+    join_all(run.hosts_with(NodeRole::Database).filter(|host| runs(&host.name)).map(terminate))
+        .await
+        .into_iter()
+        .collect()
+}
+
+/// Terminates the sessions that `connect` no longer admits. PostgreSQL checks that privilege only at login. Call it when all
+/// servers are healthy.
+pub(crate) async fn terminate_shut_out_sessions(run: &Run<'_>) -> Result<(), ApplyError> {
+    let Some(script) = postgresql::terminate_shut_out_sql(run.context.cluster) else { return Ok(()) };
+    let title = msg!("terminating the sessions that `connect` no longer admits");
+    let terminate = async |host: &Host| {
         call::perform(run.events, host, sql::execute(run, &host.name, title.clone(), &script)?).await
     };
-    join_all(running.map(terminate)).await.into_iter().collect()
+    join_all(run.hosts_with(NodeRole::Database).map(terminate)).await.into_iter().collect()
 }
 
 /// Takes the access to the password verifiers away from PgBouncer's role, if the inventory no longer has PgBouncer.

@@ -69,10 +69,36 @@ pub(super) fn admitted_roles(cluster: &Cluster) -> String {
 }
 
 /// Returns whether the inventory admits a role to a database with `connect`, directly or through a membership.
-pub fn is_admitted(cluster: &Cluster, database: &cluster::Database, role: &str) -> bool {
-    let roles: BTreeMap<&str, &Role> = cluster.postgresql.roles.iter().map(|role| (role.name.as_str(), role)).collect();
-    let groups = with_groups(role, &roles);
-    groups.contains(database.owner.as_str()) || !groups.is_disjoint(&admitted(database))
+pub fn admits(cluster: &Cluster, database: &cluster::Database) -> impl Fn(&str) -> bool {
+    let (roles, admitted) = (by_name(cluster), admitted(database));
+    move |role| {
+        with_groups(role, &roles).iter().any(|group| *group == database.owner.as_str() || admitted.contains(group))
+    }
+}
+
+/// Returns these roles, and the roles of the inventory that inherit the privileges of one of them.
+pub fn with_members<'a>(cluster: &'a Cluster, groups: &BTreeSet<&'a str>) -> BTreeSet<&'a str> {
+    let roles = by_name(cluster);
+    let members = roles.keys().filter(|role| !groups.is_empty() && !with_groups(role, &roles).is_disjoint(groups));
+    members.chain(groups).copied().collect()
+}
+
+fn by_name(cluster: &Cluster) -> BTreeMap<&str, &Role> {
+    cluster.postgresql.roles.iter().map(|role| (role.name.as_str(), role)).collect()
+}
+
+/// Returns the SQL that terminates the sessions without the CONNECT privilege in the databases with `connect`, if there are such databases.
+pub fn terminate_shut_out_sql(cluster: &Cluster) -> Option<String> {
+    let restricted = cluster.postgresql.databases.iter().filter(|database| database.connect.is_some());
+    let names: Vec<String> = restricted.map(|database| literal(database.name.as_str())).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "SET standard_conforming_strings = on;\nSET search_path = pg_catalog;\n\
+             SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE datname IN ({})\n\
+             AND backend_type IN ('client backend', 'walsender') AND NOT has_database_privilege(usesysid, datid, 'CONNECT');\n",
+            names.join(", ")
+        )
+    })
 }
 
 /// Returns each database that `connect` is about to restrict, with the roles that lose access to it.
@@ -80,7 +106,8 @@ pub fn shut_out_roles(cluster: &Cluster, leader: &Database) -> Vec<Sensitive> {
     let of_database = |database: &cluster::Database| {
         // The plan may add the membership that admits a role.
         let dependent = leader.public.get(database.name.as_str())?.iter();
-        let roles: Vec<String> = dependent.filter(|role| !is_admitted(cluster, database, role)).cloned().collect();
+        let is_admitted = admits(cluster, database);
+        let roles: Vec<String> = dependent.filter(|role| !is_admitted(role)).cloned().collect();
         (!roles.is_empty()).then(|| Sensitive::Connect { database: database.name.to_string(), roles })
     };
     cluster.postgresql.databases.iter().filter_map(of_database).collect()
@@ -117,7 +144,7 @@ pub(super) fn finding(cluster: &Cluster, leader: &Database) -> Option<Finding> {
         return None;
     }
     let postgresql = &cluster.postgresql;
-    let roles: BTreeMap<&str, &Role> = postgresql.roles.iter().map(|role| (role.name.as_str(), role)).collect();
+    let roles = by_name(cluster);
     let named = named_databases(cluster, leader);
     let databases: BTreeMap<&str, &cluster::Database> =
         postgresql.databases.iter().map(|database| (database.name.as_str(), database)).collect();

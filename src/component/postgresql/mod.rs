@@ -28,7 +28,7 @@ mod tablespaces;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-pub use access::{is_admitted, shut_out_roles};
+pub use access::{admits, shut_out_roles, terminate_shut_out_sql, with_members};
 pub use assumed::assumed_server;
 pub use deviation::{Deviation, deviations, login_rules, wrong_roles};
 pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_after_installation, lost_by_copy, lost_by_promotion};

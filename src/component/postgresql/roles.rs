@@ -157,22 +157,21 @@ pub fn lock_sql(roles: &BTreeSet<String>) -> String {
     )
 }
 
-/// Returns the SQL that terminates the sessions of these roles on any server. It first gives a replica 10 s to replay [`lock_sql`], so
-/// that the clients cannot reconnect. If they still can, it fails with the error `unreplayed`, if there is one.
+/// Returns the SQL that terminates the sessions of these roles on any server. With `unreplayed`, it first gives a replica a minute to
+/// replay [`lock_sql`], and fails with that error if the clients could still reconnect.
 pub fn terminate_sql(roles: &BTreeSet<String>, unreplayed: Option<&str>) -> String {
     let names = array(roles.iter().map(String::as_str));
     let can_log_in = format!("EXISTS (SELECT FROM pg_roles WHERE rolname = ANY ({names}) AND rolcanlogin)");
-    let check = unreplayed.map_or_default(|error| {
-        let block =
+    let wait = unreplayed.map_or_default(|error| {
+        let pause = literal(&format!("SELECT pg_sleep(0.1) WHERE {can_log_in}"));
+        let check =
             format!("BEGIN IF {can_log_in} THEN RAISE EXCEPTION USING MESSAGE = {}; END IF; END", literal(error));
-        format!("DO {};\n", literal(&block))
+        format!("SELECT {pause} FROM generate_series(1, 600)\n\\gexec\nDO {};\n", literal(&check))
     });
     format!(
-        "SET standard_conforming_strings = on;\nSET search_path = pg_catalog;\n\
-         SELECT {} FROM generate_series(1, 100)\n\\gexec\n{check}\
+        "SET standard_conforming_strings = on;\nSET search_path = pg_catalog;\n{wait}\
          SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity\n\
-         WHERE usename = ANY ({names}) AND backend_type IN ('client backend', 'walsender');\n",
-        literal(&format!("SELECT pg_sleep(0.1) WHERE {can_log_in}"))
+         WHERE usename = ANY ({names}) AND backend_type IN ('client backend', 'walsender');\n"
     )
 }
 

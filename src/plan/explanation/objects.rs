@@ -75,7 +75,7 @@ pub(super) fn describe(situation: PlanInputs<'_>, plan: &Plan, difference: &Diff
     found
 }
 
-/// Describes the roles that an edit no longer admits to a restricted database.
+/// Describes the roles that an edit no longer admits to a restricted database, and their members.
 pub(super) fn lockouts(cluster: &Cluster, edits: &Edits) -> Vec<Message> {
     let of_database = |database: &crate::cluster::Database| {
         database.connect.as_ref()?;
@@ -86,12 +86,12 @@ pub(super) fn lockouts(cluster: &Cluster, edits: &Edits) -> Vec<Message> {
             .of_kept_items()
             .filter(|(_, (list, item, key))| object_of(list, item) == Some(Object::Database(name)) && names_roles(key));
         let former = own.flat_map(|(edit, _)| edit.from.as_deref().unwrap_or_default().lines());
-        let has_left_group =
-            |edit: &Edit| edit.lists()[0].iter().any(|group| postgresql::is_admitted(cluster, database, group));
+        let is_admitted = postgresql::admits(cluster, database);
+        let has_left_group = |edit: &Edit| edit.lists()[0].iter().any(|group| is_admitted(group));
         let members = edits.of_kept_items().filter(|(edit, (.., key))| *key == "member_of" && has_left_group(edit));
         let former = former.chain(members.map(|(_, (_, role, _))| role)).filter(|role| *role != SUPERUSER);
-        let is_lost = |role: &&str| !postgresql::is_admitted(cluster, database, role);
-        let roles: Vec<String> = former.filter(is_lost).map(str::to_owned).collect();
+        let lost = postgresql::with_members(cluster, &former.collect()).into_iter().filter(|role| !is_admitted(role));
+        let roles: Vec<String> = lost.map(str::to_owned).collect();
         (!roles.is_empty()).then(|| Sensitive::Connect { database: name.to_owned(), roles }.to_message())
     };
     cluster.postgresql.databases.iter().filter_map(of_database).collect()

@@ -54,8 +54,16 @@ pub(crate) fn superuser(stage: &mut Stage) {
 }
 
 pub(crate) fn connect(stage: &mut Stage) {
+    let sleep = |port| background(stage, &format!("psql -Xd app -p {port} -c 'SELECT pg_sleep(900)' 2>&1"));
+    let sessions = [5000, 5001].map(sleep);
+    let count = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'lab' AND datname = 'app'";
+    crate::harness::until("both sessions", || {
+        (stage.everywhere(count).iter().filter(|one| *one == "1").count() == 2).then_some(())
+    });
     stage.set("postgresql.databases.1.connect", json!([]));
     apply_with_risk(stage, "can no longer connect to database app: lab");
+    assert_eq!(stage.everywhere(count), NODES.map(|_| "0"));
+    assert!(sessions.into_iter().all(|session| session.output().contains("terminating connection")));
     assert_admitted(stage, "app", "dbname=app");
     assert_rejected(stage, "lab", "dbname=app", "permission denied for database");
     // A manual grant is reverted.
