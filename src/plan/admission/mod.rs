@@ -3,6 +3,7 @@
 //! It is consulted before the confirmation, and again under the lock. A command that it admits still runs its own checks.
 
 mod conditions;
+mod table;
 
 pub use conditions::{Admission, Conditions, WORKFLOW, mixed_releases};
 
@@ -109,61 +110,14 @@ pub enum Decision {
     End,
 }
 
-/// Returns a cell. A new command or condition does not compile until all its cells are decided.
-#[rustfmt::skip]
-#[expect(clippy::match_same_arms, reason = "each command has a row of its own")]
-pub const fn decide(command: Command, condition: Condition) -> Decision {
-    use Decision::{Allow as o, End as E, Refuse as R, Warn as W};
-    let row: [Decision; Condition::ALL.len()] = match command {
-        //                           SecondSite    Migration  DelayedReplica    Restore        SiteSwitchover  NewerRelease
-        //                           |  StandbySite|  FollowsSource             |  Reboot      |  Promotion    |  NoPrimarySite
-        //                           |  |  Fenced  |  |  UndeclaredStandby      |  |  Upgrade  |  |  Rejoin    |  |    HeldReplica
-        //                           |  |  |  UnknownRole     |  CascadingReplica  |  |  UpgradeAwaitsFinish   |  |    |  HeldReplicaAffected
-        //                           |  |  |  |    |  |  |    |  |  Maintenance |  |  |  |     |  |  |  Cutover|  |    |  |    Adoption
-        //                           |  |  |  |    |  |  |    |  |  |  StoppedForRestore |     |  |  |  |      |  |    |  |    |  AdoptionAwaitsFinish
-        //                           |  |  |  |    |  |  |    |  |  |  |  HeldCandidate  |     |  |  |  |      |  |    |  |    |  |    MixedReleases
-        //                           |  |  |  |    |  |  |    |  |  |  |  |     |  |  |  |     |  |  |  |      |  |    |  |    |  |    |  Crossover
-        Command::Apply           => [E, o, W, E,   E, o, R,   E, E, R, R, o,    W, W, R, R,    W, W, W, W,     W, o,   o, R,   R, R,   E, R],
-        Command::Switchover      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, R,   R, W,   o, R],
-        Command::Failover        => [o, o, R, R,   o, o, o,   o, o, o, W, R,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, W,   o, W],
-        Command::Restart         => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, R,   o, R],
-        Command::MinorUpgrade    => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, R,   W, R],
-        Command::Reboot          => [o, o, R, o,   o, o, o,   o, o, R, W, o,    R, E, R, R,    R, W, W, W,     R, o,   o, o,   R, R,   o, R],
-        Command::CancelReboot    => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, E, o, o,    o, o, o, o,     R, o,   o, o,   o, o,   o, o],
-        Command::Pause           => [o, o, R, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, W,   o, W],
-        Command::Resume          => [o, o, o, o,   o, o, o,   o, o, E, o, o,    o, o, R, o,    o, o, o, o,     W, o,   o, o,   R, W,   o, o],
-        Command::ReconnectPools  => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, o, o,    o, o, o, o,     W, o,   o, o,   o, o,   o, o],
-        Command::Reinit          => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R,   o, R,   R, W,   o, W],
-        Command::RemoveNode      => [o, o, R, R,   o, o, o,   o, o, R, W, o,    W, W, R, R,    W, W, W, W,     W, R,   o, R,   R, R,   o, W],
-        Command::RecoverEtcd     => [o, o, W, E,   o, o, o,   o, o, o, W, o,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, R,   o, W],
-        Command::Drill           => [o, R, R, R,   o, R, o,   o, o, R, W, o,    W, W, W, W,    W, W, W, W,     W, o,   o, o,   R, R,   R, R],
-        Command::Backup          => [o, R, R, W,   o, R, o,   o, o, o, W, o,    W, o, o, o,    W, W, W, W,     W, o,   o, o,   R, R,   o, W],
-        Command::ExpireBackups   => [o, R, R, W,   o, R, o,   o, o, o, R, o,    R, o, R, W,    W, W, W, W,     R, o,   o, o,   R, R,   o, o],
-        Command::Restore         => [o, R, R, R,   o, R, o,   W, o, R, R, o,    E, R, R, R,    R, W, W, W,     R, o,   R, o,   R, R,   W, R],
-        Command::RestoreInPlace  => [o, R, R, R,   o, R, o,   W, o, R, E, o,    E, R, R, R,    R, W, W, W,     R, o,   R, o,   R, R,   W, R],
-        Command::RehearseRestore => [o, o, o, o,   o, o, o,   o, o, o, R, o,    o, o, o, o,    o, o, o, o,     W, o,   o, o,   R, R,   o, o],
-        Command::CancelRestore   => [o, o, o, o,   o, o, o,   o, o, o, E, E,    E, o, o, o,    o, o, o, o,     R, o,   o, o,   o, o,   o, o],
-        Command::ForgetRestore   => [o, o, o, o,   o, o, o,   o, o, o, o, o,    E, o, o, o,    o, o, o, o,     R, o,   o, o,   o, o,   o, o],
-        Command::Extract         => [o, o, o, o,   o, o, o,   o, o, o, R, o,    W, o, R, o,    o, o, o, o,     W, o,   o, o,   R, R,   o, o],
-        Command::ExtractInto     => [o, R, R, R,   o, R, R,   o, o, o, R, o,    W, W, R, W,    R, W, R, W,     W, o,   o, o,   R, R,   o, R],
-        Command::ReleaseReplica  => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, o, o,    o, o, o, o,     W, o,   E, E,   o, o,   o, o],
-        Command::MajorUpgrade    => [R, o, o, o,   R, o, o,   R, R, R, W, o,    R, R, E, E,    R, W, W, W,     R, o,   R, o,   R, R,   R, R],
-        Command::RehearseUpgrade => [o, o, o, o,   o, o, o,   o, o, R, W, o,    W, W, W, R,    W, W, W, W,     W, o,   o, o,   R, R,   R, R],
-        Command::FinishUpgrade   => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o,   o, o,   R, R,   o, o],
-        Command::UndoUpgrade     => [o, o, o, o,   o, o, o,   o, o, o, o, E,    o, o, E, E,    o, o, o, o,     R, o,   o, o,   R, R,   o, o],
-        Command::SiteSwitchover  => [o, E, R, R,   o, o, o,   o, o, W, W, o,    R, R, R, R,    E, E, E, W,     R, E,   o, o,   R, R,   R, R],
-        Command::SitePromote     => [o, E, E, R,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E,   o, o,   R, R,   W, R],
-        Command::SiteRejoin      => [o, o, E, E,   o, o, o,   o, o, o, W, o,    W, W, R, R,    E, E, E, W,     W, E,   o, o,   R, R,   W, R],
-        Command::Cutover         => [o, o, o, o,   o, E, o,   o, o, o, W, o,    W, W, R, R,    W, W, W, E,     W, o,   o, o,   R, R,   R, R],
-        Command::Adopt           => [R, o, o, o,   R, o, R,   o, o, o, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   E, E,   R, R],
-        Command::FinishAdoption  => [R, o, o, o,   R, o, R,   o, o, R, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   R, E,   R, R],
-        Command::UndoAdoption    => [o, o, o, o,   o, o, o,   o, o, o, o, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   E, E,   o, R],
-        Command::PrepareHost     => [R, o, o, o,   R, o, R,   o, o, R, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   R, R,   o, R],
-        Command::CancelPreparation=>[o, o, o, o,   o, o, o,   o, o, o, R, o,    W, W, R, R,    o, o, o, o,     W, o,   o, o,   R, R,   o, R],
-        Command::Crossover       => [R, o, o, o,   R, o, R,   o, o, R, R, o,    R, R, R, R,    R, R, R, R,     R, o,   o, o,   R, R,   o, E],
-        Command::RehearseCrossover=>[R, o, o, o,   R, o, R,   o, o, o, R, o,    W, W, R, R,    W, W, W, W,     W, o,   o, o,   R, R,   o, R],
-        Command::CancelCrossover => [o, o, o, o,   o, o, o,   o, o, R, o, o,    o, o, o, o,    o, o, o, o,     R, o,   o, o,   o, o,   o, E],
-        Command::Destroy         => [o, o, o, o,   o, o, o,   o, o, o, o, o,    o, o, W, W,    o, o, o, o,     W, o,   W, o,   R, R,   o, o],
-    };
-    row[condition as usize]
+/// Returns a cell. A condition that a command does not list refuses it.
+pub fn decide(command: Command, condition: Condition) -> Decision {
+    let row = table::row(command);
+    let lists = [
+        (row.refuses, Decision::Refuse),
+        (row.warns, Decision::Warn),
+        (row.ends, Decision::End),
+        (row.allows, Decision::Allow),
+    ];
+    lists.into_iter().find(|(list, _)| list.contains(&condition)).map_or(Decision::Refuse, |(_, decision)| decision)
 }
