@@ -79,14 +79,14 @@ install_tools() {
 # compile TARGET
 compile() {
     echo "dist: compiling for $1 with glibc $glibc"
-    PATH=$environment/bin:$PATH cargo-zigbuild zigbuild --release --locked --target "$1.$glibc" --target-dir "$build"
-    for program in $programs; do packaging/check-glibc.sh "$glibc" "$build/$1/release/$program"; done
+    PATH=$environment/bin:$PATH cargo-zigbuild zigbuild --profile dist --locked --target "$1.$glibc" --target-dir "$build"
+    for program in $programs; do packaging/check-glibc.sh "$glibc" "$build/$1/dist/$program"; done
 }
 
 # Generates the files that are the same for all architectures. This needs a quorate that runs on this machine.
 generate_shared_files() {
     native=$(uname -m)-unknown-linux-gnu
-    quorate=$build/$native/release/quorate
+    quorate=$build/$native/dist/quorate
     if [ "$("$quorate" --version 2>/dev/null)" != "quorate $version (${QUORATE_COMMIT:-})" ] || [ -n "${changes:-}" ]; then
         compile "$native"
     fi
@@ -114,7 +114,7 @@ normalize() {
 # stage TARGET PREFIX
 stage() {
     mkdir -p "$2/bin"
-    for program in $programs; do install -m 0755 "$build/$1/release/$program" "$2/bin/"; done
+    for program in $programs; do install -m 0755 "$build/$1/dist/$program" "$2/bin/"; done
     cp -R "$shared" "$2/share"
     python3 packaging/licenses.py "$1" >"$2/share/doc/quorate/THIRD-PARTY-LICENSES"
     normalize "$2"
