@@ -518,7 +518,6 @@ class EtcdOperationDeleteKey(TypedDict):
 
 class EtcdOperationEnableAuth(TypedDict):
     kind: Literal["enable_auth"]
-    python: str
     access: Optional[EtcdAccess]
 
 
@@ -1484,6 +1483,66 @@ class Samples(_SamplesOptional):
     vip: list[tuple[int, bool]]
 
 
+HealthQuery = Literal[
+    "etcd_health",
+    "etcd_status",
+    "etcd_members",
+    "etcd_alarms",
+    "etcd_login",
+    "patroni",
+    "patroni_blocked",
+    "patroni_cluster",
+    "patroni_config",
+    "patroni_history",
+    "rejoin",
+    "os_release",
+    "replay_hold",
+    "abandoned_wal",
+    "stopped_helpers",
+    "unusable_guards",
+    "tcp_retries",
+    "haproxy",
+    "haproxy_processes",
+    "haproxy_watcher",
+    "pgbouncer-rw",
+    "pgbouncer-ro",
+    "vip",
+    "etcd_data",
+    "disks",
+    "firewall",
+    "vip_claimants",
+    "vip_reached",
+    "etcd_away",
+    "shown",
+    "postgresql",
+    "failed_statement",
+    "runs_as_primary",
+    "backups",
+    "holder",
+    "workflow",
+    "units",
+    "sql",
+    "pooled_sql",
+    "repository",
+    "file_systems",
+    "sessions",
+    "logs",
+    "runtime",
+    "startup",
+    "programs",
+    "logins",
+    "closed_ports",
+    "client",
+    "set_aside",
+    "site",
+]
+
+
+class QueryResult(TypedDict, total=False):
+    ok: object
+    error: str
+
+
 class ResponseWithData(TypedDict, total=False):
     failed: ResponseFailed
     unsupported_state: str
@@ -1493,7 +1552,7 @@ class ResponseWithData(TypedDict, total=False):
     jobs: list[JobStatus]
     measuring: MeasureStatus
     samples: Samples
-    probe: Any
+    probe: dict[HealthQuery, QueryResult]
     state: dict[str, str]
     http: HttpResponse
 
@@ -2070,11 +2129,6 @@ class CertificateFault(TypedDict, total=False):
 class Claimants(TypedDict):
     own: list[str]
     heard: list[str]
-
-
-class QueryResult(TypedDict, total=False):
-    ok: object
-    error: str
 
 
 class RejoinFailure(TypedDict, total=False):

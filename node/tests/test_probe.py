@@ -70,7 +70,7 @@ class EtcdTest(TestCase):
     def test_a_voter_without_patroni_takes_the_login_from_the_request(self):
         unix = self.server(http_response("{}"), self.path("etcd.sock"))
         access = {"login": {"name": "patroni", "password": "secret"}, "key_prefix": "/service/ha"}
-        operation = {"kind": "enable_auth", "python": self.path("missing"), "access": access}
+        operation = {"kind": "enable_auth", "access": access}
         request = {"url": self.member.url, "socket": self.member.socket, "seconds": PATIENCE, "operation": operation}
         validate(request, protocol.EtcdRequest)
         self.assertEqual(etcd_control.perform(request), "done")

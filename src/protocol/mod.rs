@@ -106,6 +106,9 @@ pub enum Request {
     },
 }
 
+/// The result of each health query by its name. The fields of `health::Probe` define the names, also for the node program's types.
+pub type HealthResults = serde_json::Value;
+
 /// The result of a request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -151,7 +154,7 @@ pub enum Response {
     /// The finished recording of a drill.
     Samples(Box<Samples>),
     /// The results of the health queries. Secrets are masked in them before they are parsed into a `health::Probe`.
-    Probe(serde_json::Value),
+    Probe(HealthResults),
     /// The text of each section of the state query.
     State(BTreeMap<String, String>),
     /// Patroni or etcd has responded, possibly with an error status.

@@ -144,9 +144,7 @@ pub enum EtcdOperation {
     },
     /// Recreates the users, and enables authentication.
     EnableAuth {
-        /// The path of Patroni's interpreter, which reads the login from Patroni's configuration file.
-        python: String,
-        /// Replaces that file on a voter that does not run Patroni.
+        /// Replaces Patroni's configuration file on a voter that does not run Patroni.
         access: Option<EtcdAccess>,
     },
     /// Disables authentication.

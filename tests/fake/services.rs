@@ -127,7 +127,7 @@ impl World {
 
     fn serve_etcd(&mut self, host: &NodeName, request: &EtcdRequest) -> Outcome {
         match &request.operation {
-            EtcdOperation::EnableAuth { access, .. } => {
+            EtcdOperation::EnableAuth { access } => {
                 let given = access.as_ref().map(|access| access.login.password.0.clone());
                 let login = given.or_else(|| self.members[host].login.clone());
                 return done(login.is_some() && self.switch_auth(host, login), 0.0);

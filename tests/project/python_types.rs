@@ -104,6 +104,7 @@ impl Generator {
             "String" | "IpAddr" | "Password" | "ComponentName" => "str".to_owned(),
             "u16" | "u32" | "u64" | "usize" | "i32" | "i64" => "int".to_owned(),
             "bool" => "bool".to_owned(),
+            "HealthResults" => self.declare_health_results(),
             "Value" => "Any".to_owned(),
             "T" => "object".to_owned(),
             "Box" => inner,
@@ -176,6 +177,17 @@ impl Generator {
             }
         }
         name.to_owned()
+    }
+
+    /// The node program records the results by name, so the fields of `Probe` become the keys of a dictionary.
+    fn declare_health_results(&mut self) -> String {
+        let Item::Struct(probe) = self.items["Probe"].clone() else { panic!("Probe is no struct") };
+        let name = |field: &syn::Field| {
+            serde_options(&field.attrs).remove("rename").unwrap_or_else(|| field.ident.as_ref().unwrap().to_string())
+        };
+        let names: Vec<String> = probe.fields.iter().map(|field| format!("{:?}", name(field))).collect();
+        self.alias("HealthQuery", "Literal", &names);
+        format!("dict[HealthQuery, {}]", self.declare("QueryResult"))
     }
 
     /// A struct with a flattened enum is the union of that enum's variants, each with the struct's keys.

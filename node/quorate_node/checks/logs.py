@@ -27,7 +27,7 @@ def has_settled(service: str) -> bool:
         return False
 
 
-def works(service: str, answer: Callable[[str], Any]) -> bool:
+def works(service: str, answer: Callable[[Any], Any]) -> bool:
     if service == "keepalived":
         return has_settled(service)
     if service == "etcd":
@@ -43,7 +43,7 @@ def runs_postgresql(status: Any) -> bool:
         return False
 
 
-def collect(query: LogQuery, answer: Callable[[str], Any], seconds: int) -> object:
+def collect(query: LogQuery, answer: Callable[[Any], Any], seconds: int) -> object:
     """`answer` waits for another query of the probe, and returns its value, or None if it has failed."""
     messages, failures, canceled = [], [], None
     if query["messages"]:

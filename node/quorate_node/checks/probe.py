@@ -28,15 +28,15 @@ if TYPE_CHECKING:
 
     from ..common.rest import HttpReply
     from ..postgresql.client import Postgresql
-    from ..protocol import CertificateFault, DatabaseQuery, EtcdQuery, ProbeRequest, QueryResult, Rejoin
+    from ..protocol import CertificateFault, DatabaseQuery, EtcdQuery, HealthQuery, ProbeRequest, QueryResult, Rejoin
 
-    Queries = dict[str, Callable[[], object]]
+    Queries = dict[HealthQuery, Callable[[], object]]
 
 PATRONI_HELPERS = ["quorate-slots.service", "quorate-api-guard.service"]
 SITE_GUARD = "quorate-site-guard.service"
 
 # The modules with a function `collect`. Each has a field in the request and in the result, and is compiled only if it is requested.
-CHECKS = ("client", "logins", "programs", "runtime", "set_aside", "startup")
+CHECKS: tuple[HealthQuery, ...] = ("client", "logins", "programs", "runtime", "set_aside", "startup")
 
 # These queries start programs or sessions, so a busy host needs much longer for them. The others wait for a daemon or for the network.
 PROGRAM_QUERIES = ("firewall", "logins", "programs", "startup", "units", "unusable_guards")
@@ -140,8 +140,8 @@ class Probe:
     def __init__(self, request: ProbeRequest) -> None:
         self.request = request
         self.seconds = request["seconds"]
-        self.results: dict[str, QueryResult] = {}
-        self.finished: dict[str, threading.Event] = {}
+        self.results: dict[HealthQuery, QueryResult] = {}
+        self.finished: dict[HealthQuery, threading.Event] = {}
         # These queries make several requests, one after the other.
         database = request["database"]
         is_slow = request["write_test"] or request["network"] or (database and database["contents"])
@@ -263,7 +263,8 @@ class Probe:
             if ports := sockets.get("ports"):
                 queries["closed_ports"] = lambda: [port for port in ports if network.listener_uid(sockets["address"], port) is None]
         for pooler in request.get("poolers", []):
-            queries[pooler["service"]] = partial(run_check, "pgbouncer.client", pooler, seconds)
+            service: HealthQuery = "pgbouncer-rw" if pooler["service"] == "pgbouncer-rw" else "pgbouncer-ro"
+            queries[service] = partial(run_check, "pgbouncer.client", pooler, seconds)
         if vip := request["vip"]:
             queries["vip"] = lambda: network.is_local(vip)
         queries["disks"] = lambda: disks(request["data_directories"])
@@ -326,7 +327,7 @@ class Probe:
                 queries[name] = partial(run_check, f"checks.{name}", query, self.seconds_for(name))
         return queries
 
-    def record(self, name: str, query: Callable[[], object]) -> None:
+    def record(self, name: HealthQuery, query: Callable[[], object]) -> None:
         try:
             self.results[name] = {"ok": query()}
         except Exception as error:
@@ -338,18 +339,18 @@ class Probe:
         if name in self.finished:
             self.finished[name].set()
 
-    def answer(self, name: str) -> object:
+    def answer(self, name: HealthQuery) -> object:
         """Waits for another query. Returns its value, or None if it failed or was not requested."""
         if name in self.finished:
             self.finished[name].wait(self.patience)
         return self.results.get(name, {}).get("ok")
 
-    def run(self, queries: Queries) -> dict[str, QueryResult]:
+    def run(self, queries: Queries) -> dict[HealthQuery, QueryResult]:
         began = time.monotonic()
         self.finished = {name: threading.Event() for name in queries}
         for item in queries.items():
             threading.Thread(target=self.record, args=item, daemon=True).start()
-        results: dict[str, QueryResult] = {}
+        results: dict[HealthQuery, QueryResult] = {}
         for name, finished in self.finished.items():
             patience = self.patience_for(name)
             finished.wait(max(0, began + patience - time.monotonic()))
@@ -366,7 +367,7 @@ def awaits_installation(request: ProbeRequest) -> bool:
     return os.path.exists(PATRONI_CONFIGURATION) or not os.path.exists(CURRENT_GENERATION)
 
 
-def collect(request: ProbeRequest) -> dict[str, QueryResult]:
+def collect(request: ProbeRequest) -> dict[HealthQuery, QueryResult]:
     """Runs the queries that the request selects."""
     probe = Probe(request)
     return probe.run({**probe.optional_queries(), **probe.basic_queries()})

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import ctypes.util
+import ctypes
 import functools
 import os
 import re
 import ssl
+import sys
 import tempfile
 import time
 from typing import NamedTuple
@@ -22,7 +23,7 @@ PARTIAL_CHAIN = 0x80000
 REQUESTED_KEY = "/etc/patroni/tls/server.pem"
 
 # The OpenSSL library that `ssl` has loaded. `ssl` decodes only a peer's or a CA's certificate, and a host can lack the `openssl` program.
-LIBCRYPTO = functools.cache(lambda: ctypes.CDLL(ctypes.util.find_library("crypto")))
+LIBCRYPTO = functools.cache(lambda: ctypes.CDLL(getattr(sys.modules["_ssl"], "__file__", None)))
 
 # XN_FLAG_FN_LN | XN_FLAG_SEP_MULTILINE | ASN1_STRFLGS_UTF8_CONVERT: a line such as `commonName=db01` for each part of a name.
 NAME_FORMAT = ctypes.c_ulong(0x200000 | 0x40000 | 0x10)

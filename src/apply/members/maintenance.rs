@@ -21,11 +21,10 @@ const SLACK: u64 = 4 << 20;
 pub(crate) async fn switch_auth(run: &Run<'_>, enable: bool) -> Result<(), ApplyError> {
     let host = client::voter(run, None)?;
     let (title, operation) = if enable {
-        let python = run.observation.python(&host.name);
         // A database node reads the login from patroni.yml. Other voters get it for this request only, and store only its hash.
         let has_patroni = run.context.cluster.has_role(&host.name, NodeRole::Database);
         let access = if has_patroni { None } else { patroni_access(run.context) };
-        (msg!("creating etcd users and enabling authentication"), EtcdOperation::EnableAuth { python, access })
+        (msg!("creating etcd users and enabling authentication"), EtcdOperation::EnableAuth { access })
     } else {
         (msg!("disabling etcd authentication"), EtcdOperation::DisableAuth)
     };
