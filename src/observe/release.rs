@@ -24,20 +24,11 @@ const COMPARED: [(&str, &str); 4] = [
     ("patroni.commands", "patroni.settings"),
 ];
 
-/// The findings about a feature that earlier releases did not install, each with the file that installs it.
-const FEATURES: [(&str, &str); 3] = [
-    ("haproxy.watcher", crate::component::haproxy::WATCHER),
-    ("host.tcp", "/etc/sysctl.d/60-quorate.conf"),
-    ("patroni.helpers", patroni::RUNTIME),
-];
-
 /// The configuration that another release applied, and that has not changed since.
 pub(super) struct OtherRelease {
     generation: u32,
     dcs: Value,
     hba: Vec<String>,
-    /// The findings about features that it did not install.
-    missing_features: Vec<&'static str>,
 }
 
 impl OtherRelease {
@@ -49,26 +40,15 @@ impl OtherRelease {
         {
             return None;
         }
-        // Only the nodes with the feature's role have its file.
-        let is_installed = |file: &str| {
-            observation.states().filter_map(|node| node.applied.as_ref()).any(|own| own.sums.contains_key(file))
-        };
         Some(Self {
             generation: applied.generation,
             dcs: applied.settings.clone(),
             hba: applied_hba(observation, applied),
-            missing_features: FEATURES.iter().filter(|(_, file)| !is_installed(file)).map(|(id, _)| *id).collect(),
         })
     }
 
     /// Removes the warnings about running settings that are as this configuration has them.
-    pub(super) fn accept_settings(
-        &self,
-        cluster: &Cluster,
-        probes: &Probes,
-        scope: Scope,
-        findings: &mut Vec<Finding>,
-    ) {
+    pub(super) fn accept_settings(&self, cluster: &Cluster, probes: &Probes, scope: Scope, findings: &mut [Finding]) {
         let judged = verify::evaluate(cluster, ExpectedState { dcs: &self.dcs, hba: &self.hba }, probes, scope);
         let is_as_applied = |id: &str| {
             COMPARED.iter().any(|(compared, witness)| {
@@ -78,7 +58,6 @@ impl OtherRelease {
                     && judged.iter().all(|finding| finding.id != id || finding.level == Level::Ok)
             })
         };
-        findings.retain(|finding| finding.level != Level::Degraded || !self.missing_features.contains(&finding.id));
         self.accept(findings, is_as_applied);
     }
 

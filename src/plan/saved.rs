@@ -2,7 +2,6 @@
 //!
 //! The file contains no secrets, only salted checksums of values that depend on them. Process ids, clocks and lag are not recorded.
 
-mod desired;
 mod fingerprint;
 mod labels;
 
@@ -87,16 +86,18 @@ impl SavedPlan {
             .map(|(name, node)| (name.to_string(), of_node(situation, name, node, &salted)))
             .collect();
         observed.insert("cluster".to_owned(), of_cluster(situation));
+        let fingerprint = fingerprint::of(situation, plan, &salted);
+        let targets: String = fingerprint.values().filter_map(|seen| seen.get(fingerprint::TARGET).cloned()).collect();
         Self {
             format: FORMAT.to_owned(),
             quorate: env!("CARGO_PKG_VERSION").to_owned(),
             cluster: situation.cluster.name.to_string(),
             inventory: sha256(inventory.as_bytes()),
             salt: salt.to_owned(),
-            desired: salted(&desired::text(situation.desired)),
+            desired: salted(&targets),
             observed,
             actions: actions.iter().map(|action| serde_json::json!(action.json())).collect(),
-            fingerprint: Some(fingerprint::of(situation, plan, &salted)),
+            fingerprint: Some(fingerprint),
             subjects: Some(actions.iter().map(|action| (action.id.clone(), subjects(action))).collect()),
         }
     }

@@ -16,6 +16,9 @@ use crate::plan::{
     UnitState,
 };
 
+/// The subject of the target state.
+pub(super) const TARGET: &str = "target";
+
 /// Returns salted checksums by node and subject. The place `cluster` has the subjects that belong to no node.
 pub(super) fn of(situation: PlanInputs<'_>, plan: &Plan, salted: &impl Fn(&str) -> String) -> BTreeMap<String, Seen> {
     // The inventory's text has its own checksum.
@@ -27,11 +30,11 @@ pub(super) fn of(situation: PlanInputs<'_>, plan: &Plan, salted: &impl Fn(&str) 
         places.entry(place.to_owned()).or_default().insert(subject.to_owned(), salted(&value.to_string()));
     };
     let roles: BTreeMap<_, _> = roles.iter().map(|(name, statements)| (name, statements.sha256())).collect();
-    add("cluster", "target", json!([dcs, hba, roles]));
+    add("cluster", TARGET, json!([dcs, hba, roles]));
     add("cluster", "members", members(cluster_state));
     add("cluster", "changes", changes(plan));
     for (name, node) in nodes {
-        add(name.as_str(), "target", target(node));
+        add(name.as_str(), TARGET, target(node));
     }
     for (name, host) in hosts {
         // The survey and the facts affect a plan only through the target state, and the preflight checks run again.

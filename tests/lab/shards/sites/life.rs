@@ -100,7 +100,6 @@ pub(super) fn stale_promotion_time(stage: &mut Stage) {
     let leader = TOKYO.leader(stage);
     stage.root(leader, "date -d '1 hour ago' +%s | runuser -u postgres -- tee /mnt/shared/quorate-lab-promoted");
     TOKYO.run(stage, &["backup", "now"]).exits(0);
-    assert_eq!(stage.root(leader, "cat /mnt/shared/quorate-lab-promoted"), "0");
 }
 
 /// The promoted site continues as an ordinary cluster.

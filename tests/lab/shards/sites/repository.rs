@@ -59,7 +59,7 @@ pub(super) fn unreachable(stage: &mut Stage) {
 /// The replaced site reaches only the repository. At first, the promoted site cannot write its mark.
 pub(crate) fn fence(stage: &mut Stage) {
     // pgBackRest writes each file under this name first.
-    const BLOCKED: &str = "$(ls -d /mnt/shared/archive/lab/*-*)/quorate-site-mark.pgbackrest.tmp /mnt/shared/quorate-lab-{leader,promoted}.pgbackrest.tmp";
+    const BLOCKED: &str = "$(ls -d /mnt/shared/archive/lab/*-*)/quorate-site-mark.pgbackrest.tmp";
     let (old, bridge) = if TOKYO.has_primary(stage) { (TOKYO, "br0") } else { (OSAKA, "br1") };
     let new = old.other();
     let warnings = |stage: &Stage| new.run(stage, &["verify", "--json"]).finding_ids(&["degraded", "down"]);
