@@ -1,25 +1,21 @@
-//! Requests to the node program as steps, and the requests to Patroni and HAProxy.
+//! Requests to the node program as steps, and the requests to Patroni and PostgreSQL.
 
 use std::time::Duration;
 
 use super::error::ApplyError;
 use super::failure::{FailureKind, StepFailure};
 use super::run::Run;
-use super::step::{last_lines, on_hosts};
-use crate::cluster::{ComponentName, Endpoint, NodeName, NodeRole};
+use super::step::last_lines;
+use crate::cluster::{Endpoint, NodeName};
 use crate::host::{Call, Host};
 use crate::message::{Message, msg};
 use crate::observe::{Events, Observation};
 use crate::protocol::{
-    FormerLeader, HaproxyOperation, HttpResponse, PatroniOperation, PatroniRequest, PostgresqlOperation,
-    PostgresqlRequest, Request, Response,
+    HttpResponse, PatroniOperation, PatroniRequest, PostgresqlOperation, PostgresqlRequest, Request, Response,
 };
 
 /// How long a switchover or failover may take, apart from the time in which PostgreSQL is busy.
 pub(super) const SWITCHOVER_LIMIT: Duration = Duration::from_secs(60);
-
-/// How long a host waits for the new leader in one request. The request continues on the host if the switchover is abandoned.
-const FOLLOW_SECONDS: u64 = 20;
 
 /// Added to a service's time limit, so that the node program reports the timeout first.
 pub(super) const MARGIN: Duration = Duration::from_secs(5);
@@ -105,59 +101,4 @@ pub(super) fn patroni_request(
         seconds: limit.as_secs(),
         operation,
     })
-}
-
-/// Makes every HAProxy route to `leader` as soon as its Patroni reports the role, and no longer to `former` as soon as
-/// that server stops. It has no time limit: the caller watches the progress of the promotion.
-pub(crate) async fn follow(run: &Run<'_>, leader: &NodeName, former: Option<&NodeName>) -> Result<(), ApplyError> {
-    let names = run.context.cluster.database_nodes().map(|node| &node.name);
-    let former = match former {
-        Some(name) => {
-            Some(FormerLeader { name: name.to_string(), health_url: run.url(Endpoint::Patroni, name)? + "/health" })
-        }
-        None => None,
-    };
-    let operation = HaproxyOperation::FollowLeader {
-        leader: leader.to_string(),
-        primary_url: primary_url(run, leader)?,
-        others: names.filter(|name| *name != leader).map(ToString::to_string).collect(),
-        former,
-        seconds: FOLLOW_SECONDS,
-    };
-    control_haproxy(run, msg!("updating HAProxy backends"), operation).await
-}
-
-/// Makes every HAProxy keep routing to a node while its Patroni restarts.
-pub(super) async fn hold_up(run: &Run<'_>, node: &NodeName, leader: &NodeName) -> Result<(), ApplyError> {
-    let is_primary = node == leader && !run.observation.cluster_state.is_standby;
-    let url = if is_primary { primary_url(run, node)? } else { run.url(Endpoint::Patroni, node)? + "/health" };
-    let operation =
-        HaproxyOperation::HoldServer { server: node.to_string(), is_primary, url, seconds: 90, stop_seconds: 30 };
-    control_haproxy(run, msg!("keeping {node} in HAProxy's backends while Patroni restarts"), operation).await
-}
-
-/// Returns the URL at which a member reports whether it is the leader.
-fn primary_url(run: &Run<'_>, node: &NodeName) -> Result<String, ApplyError> {
-    Ok(run.url(Endpoint::Patroni, node)? + "/primary")
-}
-
-/// Performs an HAProxy operation on all proxies at once, except those that the plan starts later. It is repeated while it is pending.
-pub(super) async fn control_haproxy(
-    run: &Run<'_>,
-    title: Message,
-    operation: HaproxyOperation,
-) -> Result<(), ApplyError> {
-    let call = &Call::new(title, Request::Haproxy(operation)).timeout(SWITCHOVER_LIMIT + MARGIN);
-    let begun = run.events.actions();
-    let starts_later = |host: &Host| {
-        let mut actions = run.observation.plan.actions.iter().filter(|action| action.node() == Some(&host.name));
-        actions.any(|action| action.starts(ComponentName::Haproxy) && !begun.iter().any(|(id, _)| *id == action.id))
-    };
-    let proxies = run.hosts_with(NodeRole::Proxy).filter(|host| !starts_later(host));
-    let repeat = async |host| {
-        // The host responds only after its own wait, so no pause is needed.
-        while send(host, call).await? == Response::Pending {}
-        Ok(())
-    };
-    on_hosts(proxies, |host| run.events.step(host.name.as_str(), call.step.clone(), Box::pin(repeat(host)))).await
 }

@@ -7,6 +7,7 @@
 //! the shared files `service.rs`, `step.rs`, `job.rs`, `poll.rs`, `run.rs` and `error.rs`.
 
 pub(crate) mod call;
+pub(crate) mod client_hold;
 pub mod connections;
 pub(crate) mod database;
 mod destroy;
@@ -23,10 +24,10 @@ pub(crate) mod other_runs;
 mod packages_error;
 mod phases;
 pub(crate) mod poll;
-pub(crate) mod pooler;
 mod reconnect;
 pub(crate) mod record;
 pub(crate) mod rollout;
+pub(crate) mod routing;
 pub(crate) mod run;
 pub(crate) mod service;
 pub(crate) mod step;

@@ -13,8 +13,9 @@ use super::rollout::activate;
 use super::run::{Outcome, Run};
 use super::step::{on_all, stop_if_requested};
 use super::wait::health;
-use super::{connections, lock, other_runs, pooler, record, service};
+use super::{connections, lock, other_runs, record, routing, service};
 use crate::component::checks::sessions;
+use crate::component::routing::shares_connections;
 use crate::health::{Finding, Level, Verdict};
 use crate::host::Fleet;
 use crate::observe::{Event, Events, Extent, Observation, RunContext};
@@ -77,11 +78,9 @@ async fn apply_stage(
                 activate(&run, run_id).await?;
                 let findings = verify(&run).await;
                 // This run or an interrupted one may have changed a login.
-                let reconnected = Box::pin(pooler::reconnect(&run)).await;
+                let reconnected = Box::pin(routing::reconnect(&run)).await;
                 let mut findings = findings.and_then(|findings| reconnected.map(|()| findings))?;
-                if !run.observation.plan.roles.is_empty() {
-                    Box::pin(roles::terminate_shut_out_sessions(&run)).await?;
-                }
+                Box::pin(roles::terminate_shut_out_sessions(&run)).await?;
                 // Those two steps may have closed the sessions.
                 if findings.iter().any(|finding| finding.id == sessions::REVOKED) {
                     findings = Box::pin(health::all_checks_pass(&run)).await?;
@@ -266,12 +265,12 @@ async fn verify_unchanged(
     let mut generation = None;
     let records = Verdict::of(&findings).level() == Level::Ok && (is_edited || !observation.is_recorded());
     // An interrupted run may have changed a login.
-    let reconnects = context.cluster.has_pooler() && !observation.is_recorded();
+    let reconnects = shares_connections(context.cluster) && !observation.is_recorded();
     if records || reconnects {
         let recorded = lock::with_lock(context.operator, fleet, async |fleet, run_id| {
             other_runs::ensure_none_since(fleet, &observation).await?;
             let run = Run { context, fleet, events, observation: &observation };
-            Box::pin(pooler::reconnect(&run)).await?;
+            Box::pin(routing::reconnect(&run)).await?;
             if !records {
                 return Ok(None);
             }

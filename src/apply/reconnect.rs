@@ -2,7 +2,7 @@
 
 use super::error::ApplyError;
 use super::run::Run;
-use super::{lock, pooler, record};
+use super::{lock, record, routing};
 use crate::host::Fleet;
 use crate::observe::{Event, Events, Extent, RunContext, admit, observe};
 use crate::plan::admission::Command;
@@ -17,7 +17,7 @@ pub async fn reconnect_pools(context: &RunContext<'_>, fleet: &mut Fleet, events
     let observation = Box::pin(observe(context, fleet, events, Extent::WithoutWrite)).await?;
     lock::with_lock(context.operator, fleet, async |fleet, run_id| {
         let run = Run { context, fleet, events, observation: &observation };
-        record::in_history(&run, run_id, None, Box::pin(pooler::reconnect(&run))).await
+        record::in_history(&run, run_id, None, Box::pin(routing::reconnect(&run))).await
     })
     .await
 }

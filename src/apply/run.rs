@@ -1,7 +1,7 @@
 //! The inputs that the steps of a run share.
 
 use super::error::ApplyError;
-use crate::cluster::{ComponentName, Endpoint, NodeName, NodeRole};
+use crate::cluster::{ComponentName, Endpoint, Node, NodeName, NodeRole};
 use crate::health::{Finding, Level, Verdict};
 use crate::host::{Fleet, Host};
 use crate::message::msg;
@@ -69,9 +69,12 @@ impl<'a> Run<'a> {
 
     /// Returns the URL of a service on a node.
     pub(crate) fn url(&self, endpoint: Endpoint, node: &NodeName) -> Result<String, ApplyError> {
-        let cluster = self.context.cluster;
-        let found = cluster.node(node).map(|node| cluster.url(endpoint, node));
-        found.ok_or_else(|| ApplyError::Bug(msg!("{node} is not in the inventory")))
+        Ok(self.context.cluster.url(endpoint, self.node(node)?))
+    }
+
+    /// Returns a node of the inventory.
+    pub(crate) fn node(&self, node: &NodeName) -> Result<&'a Node, ApplyError> {
+        self.context.cluster.node(node).ok_or_else(|| ApplyError::Bug(msg!("{node} is not in the inventory")))
     }
 
     /// Returns whether the cluster had a leader when the plan was made.

@@ -121,6 +121,11 @@ impl Cluster {
         Endpoint::ALL.into_iter().chain(self.poolers().map(Pooler::endpoint))
     }
 
+    /// Returns whether a service of this cluster listens on an endpoint.
+    pub fn has_endpoint(&self, endpoint: Endpoint) -> bool {
+        self.endpoints().any(|own| own == endpoint)
+    }
+
     /// Returns the ports of all services: those of [`Cluster::endpoints`], the further routes, the health endpoint and the metrics ports.
     pub fn service_ports(&self) -> Vec<ServicePort> {
         let endpoints = self.endpoints().map(|endpoint| ServicePort {
@@ -166,19 +171,25 @@ impl Cluster {
 
     /// Returns whether every Patroni shows a certificate to whoever asks its REST API.
     pub fn patroni_is_certified(&self) -> bool {
-        self.tls != Tls::Off && !self.api_turns
+        self.tls != Tls::Off && !self.transition.api_keeps_scheme
     }
 
     /// Returns whether every PostgreSQL shows a certificate of the cluster. Not while the cluster turns to them, nor where the inventory names another
     /// one.
     pub fn postgresql_is_certified(&self) -> bool {
-        self.tls != Tls::Off && !self.tls_turns && !self.servers_turn && !self.gives("ssl_cert_file")
+        self.tls != Tls::Off
+            && !self.transition.etcd_accepts_both
+            && !self.transition.has_former_server_certificate
+            && !self.gives("ssl_cert_file")
     }
 
     /// Returns whether PostgreSQL lets the cluster's own roles in from the network only with a certificate of the cluster. Not while the cluster turns
     /// to certificates, nor where the inventory says whose certificates PostgreSQL takes.
     pub fn own_roles_are_certified(&self) -> bool {
-        self.tls != Tls::Off && !self.tls_turns && self.own_roles == OwnRoles::Settled && !self.gives("ssl_ca_file")
+        self.tls != Tls::Off
+            && !self.transition.etcd_accepts_both
+            && self.transition.own_roles == OwnRoles::Settled
+            && !self.gives("ssl_ca_file")
     }
 
     /// Returns the addresses and networks that may connect to the client ports. An empty list allows all.
@@ -193,12 +204,12 @@ impl Cluster {
 
     /// Returns whether the cluster's own roles show PostgreSQL a certificate: one that knows another authority would refuse them for it.
     pub fn own_roles_show_certificates(&self) -> bool {
-        let shown = match self.own_roles {
+        let shown = match self.transition.own_roles {
             OwnRoles::Settled => !self.gives("ssl_ca_file"),
             OwnRoles::Shown => true,
             OwnRoles::Unasked => false,
         };
-        (self.tls != Tls::Off || self.tls_turns) && shown
+        (self.tls != Tls::Off || self.transition.etcd_accepts_both) && shown
     }
 
     /// Returns whether the inventory gives all nodes, or one, a value of its own for a parameter.
@@ -215,8 +226,8 @@ impl Cluster {
     /// Returns the URL of such a service at any address, the local one for instance.
     pub fn url_at(&self, endpoint: Endpoint, address: IpAddr) -> String {
         let encrypted = match endpoint {
-            Endpoint::EtcdClient | Endpoint::EtcdPeer => self.tls != Tls::Off && !self.tls_turns,
-            Endpoint::Patroni => (self.tls != Tls::Off) != self.api_turns,
+            Endpoint::EtcdClient | Endpoint::EtcdPeer => self.tls != Tls::Off && !self.transition.etcd_accepts_both,
+            Endpoint::Patroni => (self.tls != Tls::Off) != self.transition.api_keeps_scheme,
             _ => false,
         };
         let scheme = if encrypted { "https" } else { "http" };

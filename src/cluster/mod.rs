@@ -43,6 +43,7 @@ mod slot;
 mod standing;
 mod storage;
 mod timings;
+mod transition;
 mod version;
 mod vocabulary;
 
@@ -85,5 +86,6 @@ pub use slot::{Decoding, MIRROR_PREFIX, Slot, SlotType, member_slot};
 pub use standing::{Duty, Libraries, Standing, TextRules};
 pub use storage::Tablespace;
 pub use timings::{Preset, Timings};
+pub use transition::Transition;
 pub use version::{InvalidVersion, Version};
 pub(crate) use vocabulary::words;

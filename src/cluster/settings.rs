@@ -9,13 +9,12 @@ use std::path::PathBuf;
 
 use super::{
     Artifacts, Backup, ClusterName, Daemon, DefaultArchiveMode, Durability, EntryAddress, Firewall, Identifier,
-    Interface, Namespace, NodeName, NodeRole, OwnRoles, ParameterValue, Postgresql, Renewal, SecretSource, Timings,
-    Tls, TlsOrigin, Version, words,
+    Interface, Namespace, NodeName, NodeRole, ParameterValue, Postgresql, SecretSource, Timings, Tls, TlsOrigin,
+    Version, words,
 };
 
 /// One cluster: the inventory, read and checked.
 #[derive(Debug, Clone)]
-#[expect(clippy::struct_excessive_bools, reason = "one inventory key and three independent transitions")]
 pub struct Cluster {
     /// Patroni's scope, etcd's token.
     pub name: ClusterName,
@@ -39,16 +38,8 @@ pub struct Cluster {
     pub tls_origin: TlsOrigin,
     /// What PostgreSQL shows in place of the cluster's own certificate, in PEM: the server's, then those of the authorities between.
     pub server_certificate: Option<String>,
-    /// Whether a running cluster is on its way there: etcd takes connections with a certificate and without one.
-    pub tls_turns: bool,
-    /// Whether Patroni's REST API is about to turn to TLS, or away from it: until HAProxy asks in both ways, it speaks as before.
-    pub api_turns: bool,
-    /// How far it is on its way to own roles that must show PostgreSQL a certificate, or away from that.
-    pub own_roles: OwnRoles,
-    /// Whether some PostgreSQL still shows a certificate that the inventory names no more.
-    pub servers_turn: bool,
-    /// How far it is on its way to certificates of another secret.
-    pub renewal: Renewal,
+    /// [`Transition::NONE`](super::Transition::NONE), except in the configuration of an intermediate stage.
+    pub transition: super::Transition,
     /// Who reaches the nodes' own ports, and what quorate does about that.
     pub firewall: Firewall,
     /// The metrics endpoints, and the addresses that may scrape them.

@@ -82,7 +82,7 @@ impl Purpose {
 pub fn authority(cluster: &Cluster, secrets: &Secrets) -> Result<String, RenderError> {
     let of = |name| authority_of(cluster, secret(secrets, &name)?);
     let own = of(SecretName::Certificates)?;
-    Ok(if cluster.renewal == Renewal::Done { own } else { own + &of(SecretName::FormerCertificates)? })
+    Ok(if cluster.transition.renewal == Renewal::Done { own } else { own + &of(SecretName::FormerCertificates)? })
 }
 
 /// Returns the CA certificate of one secret, in PEM.
@@ -112,7 +112,7 @@ pub fn of_node(node: &NodeInputs<'_>, purpose: Purpose) -> Result<String, Render
 
 /// Returns the secret whose certificates the nodes present.
 fn issuing_secret<'a>(cluster: &Cluster, secrets: &'a Secrets) -> Result<&'a str, RenderError> {
-    let is_former = cluster.renewal == Renewal::Trusted;
+    let is_former = cluster.transition.renewal == Renewal::Trusted;
     secret(secrets, if is_former { &SecretName::FormerCertificates } else { &SecretName::Certificates })
 }
 
@@ -120,7 +120,7 @@ fn issuing_secret<'a>(cluster: &Cluster, secrets: &'a Secrets) -> Result<&'a str
 pub fn needs_lost_key(cluster: &Cluster, secrets: &Secrets, node: &Node, purpose: Purpose) -> bool {
     let Some(recovered) = issuing_secret(cluster, secrets).ok().and_then(RecoveredKeys::decode) else { return false };
     let pem = recovered.certificates.get(&purpose.of_node(&node.name));
-    if cluster.renewal == Renewal::Trusted {
+    if cluster.transition.renewal == Renewal::Trusted {
         // The next stage issues all certificates again. Until then, the services only need to reach each other.
         return pem.is_none() && purpose != Purpose::EtcdRoot;
     }

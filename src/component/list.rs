@@ -2,11 +2,13 @@
 
 use super::firewall::Traffic;
 use super::releases::Fault;
+use super::routing::Routing;
 use super::rules::Rule;
 use super::traits::{Health, HostChecks, Render, Rollout, ServiceStatus};
 use super::{FindingKind, KeepsRunning, NodeInputs, Template};
 use super::{etcd, firewalld, haproxy, keepalived, nftables, patroni, pgbackrest, pgbouncer, postgresql, ufw};
-use crate::cluster::{Cluster, ComponentName, Version};
+use crate::cluster::{Cluster, ComponentName, NodeName, Version};
+use crate::health::Finding;
 
 /// A service or firewall that quorate manages on the nodes.
 pub struct Component {
@@ -20,6 +22,10 @@ pub struct Component {
     pub health: Option<&'static dyn Health>,
     /// The column in `quorate status`. Only a component that runs its own service has one.
     pub service: Option<&'static dyn ServiceStatus>,
+    /// How it carries clients.
+    pub routing: Option<&'static dyn Routing>,
+    /// The distribution's package with its program, if the inventory cannot choose the version.
+    pub package: Option<Package>,
     /// The preflight checks.
     pub host_checks: Option<&'static dyn HostChecks>,
     /// Returns the traffic that a node with the component must accept. All three firewalls render their rules from it.
@@ -57,6 +63,8 @@ impl Component {
             rollout: implementation,
             health: None,
             service: None,
+            routing: None,
+            package: None,
             host_checks: None,
             traffic: |_| Vec::new(),
             version_option: None,
@@ -72,6 +80,15 @@ impl Component {
             recommended_releases: &[],
         }
     }
+}
+
+/// A package of the distribution.
+#[derive(Debug, Clone, Copy)]
+pub struct Package {
+    /// Its name on every supported system.
+    pub name: &'static str,
+    /// Returns the finding about a version that a node has, or is about to install.
+    pub check: fn(&NodeName, &str) -> Option<Finding>,
 }
 
 /// The directory in which a component stores its data.

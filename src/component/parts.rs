@@ -97,7 +97,7 @@ pub fn member_only(
     templates: &Templates,
 ) -> Result<(Directory, File), RenderError> {
     let cluster = node.inputs.cluster.name.as_str();
-    let vip = super::keepalived::vip_depends_on(component);
+    let vip = super::routing::carries_clients(component);
     let data = (component == ComponentName::Patroni).then(|| node.postgresql_data_dir());
     let voter = node.node.runs(ComponentName::Etcd);
     // Only a voter can look itself up in etcd's member list.

@@ -4,8 +4,8 @@
 
 use super::checks::client::{LoginVerdict, Logins};
 use super::{
-    Build, ChangeKind, ClientHold, DesiredNode, HealthWait, KernelFault, LeftoverFile, NodeInputs, PreflightHost,
-    RenderError, Sensitive, Templates,
+    Build, ChangeKind, DesiredNode, HealthWait, KernelFault, LeftoverFile, NodeInputs, PreflightHost, RenderError,
+    Sensitive, Templates,
 };
 use crate::cluster::{Cluster, InstallMethod, Node, NodeName};
 use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, RuntimeDifference, ServiceState, Status};
@@ -85,9 +85,6 @@ pub trait ServiceStatus: Sync {
 
     /// Returns the id of the finding that reports such a state.
     fn runtime_finding(&self, difference: &RuntimeDifference) -> &'static str;
-
-    /// Returns what the daemon needs around a change of leader or the stop of a replica.
-    fn client_hold(&self, cluster: &Cluster) -> Option<ClientHold>;
 
     /// Returns the state of the running service on a node that has its role, in one word.
     fn status(&self, node: &Node, probe: &Probe, cluster_state: &ClusterState) -> ServiceState;

@@ -36,7 +36,7 @@ words! {
 impl Drill {
     /// Returns whether a cluster has the component that this drill stops. Only PgBouncer is left out of `all` without a remark.
     pub fn applies_to(self, cluster: &Cluster) -> bool {
-        self != Self::StopPgbouncer || cluster.has_pooler()
+        self != Self::StopPgbouncer || cluster.has_endpoint(crate::cluster::Endpoint::PooledPrimary)
     }
 
     /// Describes the drill in one line.

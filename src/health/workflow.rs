@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::cluster::{Cluster, words};
-use crate::message::{Message, msg};
 
 /// How long the record of a reboot is valid. A later command is a new request, and reboots all of its hosts.
 pub const REBOOT_VALID_SECONDS: u64 = 24 * 3600;
@@ -164,62 +163,6 @@ impl UnfinishedWorkflow {
         self.kind() == Some(WorkflowKind::Adoption)
             && [AWAITS_FINISH, ADOPTION_FINISHES].contains(&self.record.stage.as_str())
     }
-
-    /// Names the workflow and its stage.
-    pub fn description(&self) -> Message {
-        if self.is_adopted() {
-            return msg!("quorate has adopted the cluster, and the adoption waits to be finished");
-        }
-        if self.kind() == Some(WorkflowKind::Adoption) && self.record.data["is_prepared"] == true {
-            return msg!(
-                "`quorate adopt` has not finished (stage: {stage}), so automatic failover may be off",
-                stage = self.record.stage
-            );
-        }
-        if self.kind() == Some(WorkflowKind::Crossover) {
-            let stage = &self.record.stage;
-            return msg!(
-                "`quorate os crossover` has not finished (stage: {stage}), so clients and jobs may be blocked"
-            );
-        }
-        if self.awaits_finish() {
-            return msg!("the major upgrade has succeeded, and waits to be finished");
-        }
-        msg!("`quorate {name}` has not finished (stage: {stage})", name = self.record.name, stage = self.record.stage)
-    }
-
-    /// Names the commands that continue and cancel the workflow.
-    pub fn hint(&self) -> Message {
-        let cancel = &self.record.cancel;
-        match &self.record.resume {
-            _ if self.is_newer() => {
-                msg!(
-                    "A newer release of quorate has started it. Use that release to continue it, or to run `quorate {cancel}`."
-                )
-            }
-            Some(resume) if self.awaits_finish() && cancel.is_empty() => msg!(
-                "When your applications work, run `quorate {resume}`. Until then, quorate refuses other changes to the cluster."
-            ),
-            Some(resume) if self.awaits_finish() => msg!(
-                "When your applications work, run `quorate {resume}`. To return to the old version, run `quorate {cancel}`. Until then, quorate refuses other changes to the cluster."
-            ),
-            Some(resume) if self.is_adopted() && !cancel.is_empty() => msg!(
-                "When your applications work, run `quorate {resume}`. To return to the old services, run `quorate {cancel}`. Until then, quorate refuses other changes to the cluster."
-            ),
-            Some(resume) if cancel.is_empty() => {
-                msg!("If it is no longer running, run `quorate {resume}` to continue it.")
-            }
-            Some(resume) if self.kind() == Some(WorkflowKind::SiteSwitchover) => msg!(
-                "If it is no longer running, run `quorate {resume}` to continue it, or `quorate {cancel}` to cancel it. If a host is lost for good, run `quorate site promote SITE` for the site that last accepted writes."
-            ),
-            Some(resume) => msg!(
-                "If it is no longer running, run `quorate {resume}` to continue it, or `quorate {cancel}` to cancel it."
-            ),
-            None => msg!(
-                "It may have passed its point of no return, so do not repeat it. If it is no longer running, run `quorate {cancel}` to clean up, then check the cluster's data."
-            ),
-        }
-    }
 }
 
 impl Serialize for UnfinishedWorkflow {
@@ -257,17 +200,5 @@ mod tests {
         let text = r#"{"nodes":["db01","db02"],"update":true,"boots":[["db02","old"]]}"#;
         assert_eq!(newest(&[(-5, text)]).unwrap().record.resume.unwrap(), "reboot db01 db02 --update");
         assert_eq!(newest(&[(30 * 86400, text)]), None);
-    }
-
-    #[test]
-    fn the_record_of_a_later_release_names_its_command() {
-        let text = r#"{"version": 2, "name": "migrate", "cancel": "migrate cancel", "other": []}"#;
-        assert!(
-            newest(&[(0, text)])
-                .unwrap()
-                .hint()
-                .english()
-                .contains("that release to continue it, or to run `quorate migrate cancel`")
-        );
     }
 }

@@ -11,8 +11,8 @@ use super::value::{Data, NoBackups, NoVip, Take, Value, get, list, read, text};
 use crate::cluster::settings::{Haproxy, Keepalived};
 use crate::cluster::{
     Artifacts, Cluster, ClusterName, DefaultArchiveMode, Durability, EntryAddress, Firewall, Migration, Node, NodeName,
-    NodeRole, OwnRoles, Pgbouncer, Pin, PinKind, Pinned, PinnedFile, Preset, Renewal, SecretName, SecretSource, Tags,
-    Timings, Tls, TlsOrigin, Vip, WithoutBackups,
+    NodeRole, Pgbouncer, Pin, PinKind, Pinned, PinnedFile, Preset, SecretName, SecretSource, Tags, Timings, Tls,
+    TlsOrigin, Transition, Vip, WithoutBackups,
 };
 
 /// The default of `haproxy.health_port` in a cluster without a VIP.
@@ -60,11 +60,7 @@ pub(super) fn cluster(root: &Value, file: &Path) -> Option<Cluster> {
         tls: read(root, "tls").unwrap_or(Tls::Allow),
         tls_origin: if get(root, "tls").is_some() { TlsOrigin::Inventory } else { TlsOrigin::Default },
         server_certificate: None,
-        tls_turns: false,
-        api_turns: false,
-        own_roles: OwnRoles::Settled,
-        servers_turn: false,
-        renewal: Renewal::Done,
+        transition: Transition::NONE,
         default_archive_mode: DefaultArchiveMode::On,
         firewall: read(root, "firewall").or_else(|| Firewall::take(None))?,
         monitoring: read(root, "monitoring")?,

@@ -19,7 +19,7 @@ pub(super) async fn first_stage(
         return Err(ObserveError::Refused(unknown));
     }
     // A step on the way is looked at once more under the lock; its files are meant to disagree.
-    let unfit = older_template(&observation.desired).filter(|_| !context.cluster.api_turns);
+    let unfit = older_template(&observation.desired).filter(|_| !context.cluster.transition.api_keeps_scheme);
     let mut part = None;
     let mut done = Vec::new();
     // No intermediate step leads on from services that are not quorate's, which an adoption replaces.
@@ -67,18 +67,18 @@ fn first_part(
     asked_both_ways: bool,
 ) -> Option<(Cluster, IntermediateStage)> {
     let mut first = cluster.clone();
-    if cluster.renewal != renewal {
-        first.renewal = renewal;
+    if cluster.transition.renewal != renewal {
+        first.transition.renewal = renewal;
         let trusted = renewal == Renewal::Trusted;
         return Some((
             first,
             if trusted { IntermediateStage::Authorities } else { IntermediateStage::NewCertificates },
         ));
     }
-    let checks = !cluster.api_turns && !asked_both_ways && plan.touches(rules::TURNS_API);
-    first.api_turns |= checks;
-    if !cluster.tls_turns && plan.locks_out() {
-        first.tls_turns = true;
+    let checks = !cluster.transition.api_keeps_scheme && !asked_both_ways && plan.touches(rules::TURNS_API);
+    first.transition.api_keeps_scheme |= checks;
+    if !cluster.transition.etcd_accepts_both && plan.locks_out() {
+        first.transition.etcd_accepts_both = true;
         return Some((first, IntermediateStage::Certificates));
     }
     if checks {

@@ -2,7 +2,7 @@
 //! none could not follow a leader that demands one, nor one that shows the cluster's a leader that takes certificates of others.
 
 use super::Observation;
-use crate::cluster::{Cluster, OwnRoles};
+use crate::cluster::{Cluster, OwnRoles, Transition};
 use crate::component::{postgresql, rules};
 use crate::health::Database;
 use crate::plan::IntermediateStage;
@@ -16,12 +16,17 @@ pub(super) fn first(
     if !done.contains(&IntermediateStage::Logins)
         && let Some(own_roles) = own_roles(cluster, observation)
     {
-        return Some((Cluster { own_roles, ..cluster.clone() }, IntermediateStage::Logins));
+        return Some((cluster.during(Transition { own_roles, ..cluster.transition }), IntermediateStage::Logins));
     }
     let turns = !done.contains(&IntermediateStage::Servers)
         && cluster.postgresql_is_certified()
         && observation.cluster_state.databases.values().any(shows_another);
-    turns.then(|| (Cluster { servers_turn: true, ..cluster.clone() }, IntermediateStage::Servers))
+    turns.then(|| {
+        (
+            cluster.during(Transition { has_former_server_certificate: true, ..cluster.transition }),
+            IntermediateStage::Servers,
+        )
+    })
 }
 
 /// Returns whether an intermediate stage is complete. `stage` is the observation with the plan of that stage.
@@ -38,7 +43,7 @@ pub(super) fn is_behind(detour: IntermediateStage, stage: &Observation) -> bool 
 /// Returns how the own roles log in next. The leader tells how far the cluster is, since it is changed last: who knows another authority than it is
 /// behind by itself, and goes there at once.
 fn own_roles(cluster: &Cluster, observation: &Observation) -> Option<OwnRoles> {
-    let settled = cluster.own_roles == OwnRoles::Settled && !cluster.tls_turns;
+    let settled = cluster.transition.own_roles == OwnRoles::Settled && !cluster.transition.etcd_accepts_both;
     if !settled || !observation.plan.touches(rules::CLIENTS) {
         return None;
     }

@@ -20,12 +20,12 @@ pub(super) fn next(
     let [own, former] = [SecretName::Certificates, SecretName::FormerCertificates]
         .map(|name| context.secrets.get(&name).map(Secret::expose));
     // Whoever put the former secret back has both names for the same.
-    if (cluster.tls == Tls::Off && !cluster.tls_turns) || former.is_none() || former == own {
+    if (cluster.tls == Tls::Off && !cluster.transition.etcd_accepts_both) || former.is_none() || former == own {
         return Ok(Renewal::Done);
     }
     let facts = observation.facts();
     let of = |renewal| {
-        let cluster = Cluster { renewal, ..cluster.clone() };
+        let cluster = cluster.during(crate::cluster::Transition { renewal, ..cluster.transition });
         component::desired(&Inputs { cluster: &cluster, facts: &facts, secrets: context.secrets }, context.templates)
     };
     let (first, last) = (of(Renewal::Trusted)?, of(Renewal::Done)?);
@@ -93,7 +93,7 @@ pub(super) fn lost_key_refusals(
     cluster: &Cluster,
     observation: &Observation,
 ) -> Vec<Refusal> {
-    let instead = if cluster.renewal == Renewal::Trusted {
+    let instead = if cluster.transition.renewal == Renewal::Trusted {
         phrase!(
             "Replace the CA first: run `quorate apply` with the nodes and roles that the cluster has now. If this host was down during the recovery, run `quorate secrets recover` again."
         )

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::need::Needs;
 use super::running::Running;
 use super::{
-    Action, ActionKind, Impact, Origin, PlanInputs, Reason, SettingsChange, Switchover, UnloggedTables, pooler, routes,
+    Action, ActionKind, Impact, Origin, PlanInputs, Reason, SettingsChange, Switchover, UnloggedTables, routes, routing,
 };
 use crate::cluster::{Cluster, ComponentName, Node, NodeName};
 use crate::component::checks::resources;
@@ -131,7 +131,7 @@ pub(super) fn restarts(
         switchover(cluster, state, leader, None, None, origin)
     } else {
         let kind = ActionKind::RestartDatabase { node: leader.clone(), second_pass: false };
-        Action::new(kind, origin, Impact::RestartLeader).effect(pooler::leader_effect(
+        Action::new(kind, origin, Impact::RestartLeader).effect(routing::leader_effect(
             cluster,
             msg!("writes stop for a few seconds, and all sessions on the leader are terminated"),
         ))
@@ -144,7 +144,7 @@ pub(super) fn restarts(
 
 /// Returns the effect of stopping a replica that no commit waits for.
 pub(super) fn replica_stops(cluster: &Cluster, state: &ClusterState, name: &NodeName) -> Message {
-    let effect = pooler::replica_effect(cluster, msg!("sessions on this replica are terminated; writes continue"));
+    let effect = routing::replica_effect(cluster, msg!("sessions on this replica are terminated; writes continue"));
     with_emptied_routes(cluster, state, name, effect)
 }
 
@@ -209,7 +209,7 @@ pub(super) fn switchover(
         local_slots: Vec::new(),
         unlogged: None,
     };
-    let mut effect = pooler::leader_effect(cluster, switchover_effect(expected));
+    let mut effect = routing::leader_effect(cluster, switchover_effect(expected));
     for note in routes::emptied_by_switchover(cluster, state, leader, expected) {
         effect = Message::clauses([effect, note]);
     }

@@ -105,7 +105,7 @@ fn effect(cluster: &Cluster, drill: Drill) -> Message {
             let effect = msg!(
                 "writes stop for a few seconds while a standby is promoted, and sessions on the old leader are terminated"
             );
-            if drill == Drill::Switchover { super::pooler::leader_effect(cluster, effect) } else { effect }
+            if drill == Drill::Switchover { super::routing::leader_effect(cluster, effect) } else { effect }
         }
         Drill::KillPostgresql => msg!(
             "all sessions on the leader are terminated, and writes stop until crash recovery ends or, after {seconds} s, a standby is promoted",

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::operation::guards;
 use super::{Plan, blocking_findings, lagging_replicas};
 use crate::cluster::{Cluster, Durability, MIRROR_PREFIX, Node, NodeName, PackageSource, member_slot};
-use crate::component::{StopOf, holders};
+use crate::component::routing;
 use crate::component::{pgbouncer, postgresql};
+use crate::health::UnfinishedWorkflow;
 use crate::health::{ClusterState, Dependent, DependentKind, Finding, Level};
 use crate::message::{Message, msg};
+use crate::plan::Unfinished;
 use crate::protocol::{UpgradeProgress, UpgradeRole, UpgradeState};
 
 /// The checks that only a major upgrade has, and that `--ignore` accepts.
@@ -114,13 +116,13 @@ impl MajorUpgrade {
     pub fn effects(&self, cluster: &Cluster) -> Vec<Message> {
         let Self { from, to, leader, .. } = self;
         let standbys = Message::list(self.standbys.iter().map(Message::verbatim));
-        let clients = if holders(cluster, StopOf::Leader).is_empty() {
-            msg!("All servers stop during the upgrade, and all clients are disconnected.")
-        } else {
+        let clients = if routing::holds_clients(cluster) {
             msg!(
                 "All servers stop during the upgrade. Pooled clients in transaction mode wait for up to {seconds} s, and all other clients are disconnected.",
                 seconds = cluster.pgbouncer.query_wait_timeout
             )
+        } else {
+            msg!("All servers stop during the upgrade, and all clients are disconnected.")
         };
         let way_back = match &self.fallback {
             Some(node) => msg!(
@@ -251,4 +253,21 @@ pub fn unrepaired_objects(objects: &[Dependent]) -> Option<Message> {
     let objects = Dependent::labels(objects.iter().filter(|object| object.kind != DependentKind::Index));
     (!objects.is_empty())
         .then(|| msg!("quorate cannot repair these objects, so check their rows after the upgrade: {objects}"))
+}
+
+/// Describes a major upgrade that waits for `--finish`.
+pub(super) fn unfinished(workflow: &UnfinishedWorkflow, usual: Unfinished) -> Unfinished {
+    if !workflow.awaits_finish() {
+        return usual;
+    }
+    let hint = match (&workflow.record.resume, workflow.record.cancel.as_str()) {
+        (Some(resume), "") => msg!(
+            "When your applications work, run `quorate {resume}`. Until then, quorate refuses other changes to the cluster."
+        ),
+        (Some(resume), cancel) => msg!(
+            "When your applications work, run `quorate {resume}`. To return to the old version, run `quorate {cancel}`. Until then, quorate refuses other changes to the cluster."
+        ),
+        (None, _) => usual.hint,
+    };
+    Unfinished { description: msg!("the major upgrade has succeeded, and waits to be finished"), hint }
 }

@@ -40,6 +40,7 @@ pub mod releases;
 mod removal;
 mod retired;
 mod routes;
+mod routing;
 mod running;
 mod runtime;
 mod saved;
@@ -51,6 +52,7 @@ mod shape;
 pub mod site;
 mod situation;
 mod step;
+mod unfinished;
 mod upgrade;
 mod upgrade_phase;
 mod values;
@@ -101,6 +103,7 @@ pub use saved::{SavedPlan, SavedPlanError};
 pub use sensitive::sensitive;
 pub use settings::{SettingChange, SettingsChange};
 pub use situation::PlanInputs;
+pub use unfinished::Unfinished;
 pub use upgrade::{Offer, Upgrade};
 pub use upgrade_phase::{
     OutdatedNode, UpgradePhase, can_reverse_undo, has_started, may_have_started_unseen, outdated_nodes,

@@ -1,38 +1,11 @@
-//! The parts of a plan that concern PgBouncer: its stop, its effects on pooled clients, and the transactions that prevent a pause.
+//! The changes of PgBouncer's own configuration that must keep an order with those of its role and of HAProxy.
 
 use std::collections::BTreeSet;
 
-use super::operation::guards::TRANSACTION;
-use super::{Action, ActionKind, FileChanges, Impact, Origin, Plan, PlanInputs, ServiceChange, Verb, retired};
-use crate::cluster::{Cluster, ComponentName, NodeRole, Pooler};
-use crate::component::{StopOf, effects_on_held_clients, pgbouncer};
-use crate::health::{ClusterState, Finding};
-use crate::message::{Message, msg};
-
-/// How many transactions a refusal names.
-const NAMED: usize = 5;
-
-/// Returns the actions that stop PgBouncer where the inventory no longer has it.
-pub(super) fn stops(situation: PlanInputs<'_>) -> Vec<Action> {
-    let mut actions = Vec::new();
-    for node in situation.cluster.nodes.iter().filter(|node| !node.has_pooler) {
-        let Some(host) = situation.hosts.get(&node.name) else { continue };
-        let components = Pooler::ALL.map(Pooler::component).into_iter();
-        for component in components.filter(|one| host.live.contains_key(&format!("{}{}", retired::UNITS, one.unit()))) {
-            let kind = ActionKind::Stop { node: node.name.clone(), component, vip: None };
-            actions.push(if situation.cluster.has_pooler() {
-                // The stop of HAProxy on the same node describes the effect.
-                Action::new(kind, Origin::Inventory, Impact::None)
-                    .because(msg!("the node no longer has the role `{role}`", role = NodeRole::Proxy.as_str()))
-            } else {
-                Action::new(kind, Origin::Inventory, Impact::Outage)
-                    .because(msg!("`pgbouncer` is off"))
-                    .effect(msg!("pooled clients are disconnected, and must use the ports of HAProxy"))
-            });
-        }
-    }
-    actions
-}
+use super::{Action, ActionKind, FileChanges, Impact, ServiceChange, Verb};
+use crate::cluster::ComponentName;
+use crate::component::pgbouncer;
+use crate::message::msg;
 
 /// Returns whether an action on PgBouncer must wait for the update of HAProxy.
 pub(super) fn needs_haproxy(action: &Action) -> bool {
@@ -85,46 +58,4 @@ pub(super) fn follow_ports(actions: &mut Vec<Action>) {
         let rules = reloads.iter().flat_map(|one| one.rules.clone()).collect::<BTreeSet<_>>().into_iter().collect();
         actions.push(Action { id: joined.id, kind: joined.kind, why, rules, ..first.clone() });
     }
-}
-
-/// Completes the effect that stopping the leader has on direct clients.
-pub(super) fn leader_effect(cluster: &Cluster, direct: Message) -> Message {
-    combined(cluster, direct, StopOf::Leader)
-}
-
-/// Completes the effect that stopping a replica has on direct clients.
-pub(super) fn replica_effect(cluster: &Cluster, direct: Message) -> Message {
-    combined(cluster, direct, StopOf::Replica)
-}
-
-fn combined(cluster: &Cluster, direct: Message, stop: StopOf) -> Message {
-    let pooled = effects_on_held_clients(cluster, stop);
-    if pooled.is_empty() {
-        return direct;
-    }
-    Message::clauses(pooled.into_iter().chain([msg!("for direct clients, {effect}", effect = direct)]))
-}
-
-fn stops_leader(action: &Action) -> bool {
-    matches!((action.verb(), action.impact), (Verb::RestartDatabase, Impact::RestartLeader) | (Verb::Switchover, _))
-}
-
-/// Returns the effects of a plan's restarts of PostgreSQL on pooled clients.
-pub(super) fn effects(cluster: &Cluster, plan: &Plan) -> Vec<Message> {
-    let stops_replica = |action: &Action| action.verb() == Verb::RestartDatabase && !stops_leader(action);
-    let stops = [
-        plan.actions.iter().any(stops_leader).then_some(StopOf::Leader),
-        plan.actions.iter().any(stops_replica).then_some(StopOf::Replica),
-    ];
-    stops.into_iter().flatten().flat_map(|stop| effects_on_held_clients(cluster, stop)).collect()
-}
-
-/// Refuses to stop the leader while a long transaction would prevent the pause. The run itself waits for a shorter one.
-pub(super) fn refusal(plan: &Plan, state: &ClusterState) -> Option<Finding> {
-    let leader = state.leader.as_ref().filter(|_| plan.actions.iter().any(stops_leader))?;
-    let mut blocking = pgbouncer::blocking_transactions(state);
-    blocking.retain(|one| one.seconds > TRANSACTION);
-    let text = pgbouncer::cannot_pause(leader, blocking.iter().copied().take(NAMED));
-    (!blocking.is_empty())
-        .then(|| Finding::down("change.transaction", leader, text).remedy(pgbouncer::wait_or_terminate()))
 }

@@ -6,7 +6,7 @@ use super::need::{Need, Needs};
 use super::{Action, ActionKind, FileChanges, Impact, Origin, PlanInputs, Reason, Refusal, ServiceChange, shape};
 use crate::cluster::{Cluster, ComponentName, NodeName, NodeRole};
 use crate::component::rules::{ClientEffect, Cost, Rule, VIP_MOVES};
-use crate::component::{self, Sensitive, keepalived};
+use crate::component::{self, Sensitive, routing};
 use crate::message::{Phrase, ToMessage, msg, phrase};
 
 type NodeNeeds<'a> = Vec<(&'a NodeName, &'a Need)>;
@@ -104,7 +104,7 @@ fn updates(
             };
             let mut action = Action::new(kind, need.origin, impact);
             add_need(&mut action, name, need);
-            if cost == Cost::Restart && impact == Impact::RestartReplica && keepalived::vip_depends_on(component) {
+            if cost == Cost::Restart && impact == Impact::RestartReplica && routing::carries_clients(component) {
                 action = action.harmless_effect(msg!("clients are not affected: the VIP is on another node"));
             }
             if impact == Impact::Switchover
@@ -187,7 +187,7 @@ fn effect_without_vip_move(cluster: &Cluster) -> Option<Phrase> {
 
 /// Returns the impact of a restart. Restarting HAProxy, PgBouncer or keepalived terminates the sessions through that node.
 fn restart_impact(component: ComponentName, has_clients: bool) -> Impact {
-    if has_clients && keepalived::vip_depends_on(component) { Impact::Switchover } else { Impact::RestartReplica }
+    if has_clients && routing::carries_clients(component) { Impact::Switchover } else { Impact::RestartReplica }
 }
 
 /// Returns the impact of a simultaneous reload: an outage if an address or port changes, and otherwise at most a move of the VIP.
@@ -212,7 +212,7 @@ fn last<'a>(
     parts: &BTreeMap<NodeName, Needs>,
 ) -> Option<&'a NodeName> {
     let now = component::of(component).rollout.changed_last(situation.cluster_state)?;
-    let holds = keepalived::vip_depends_on;
+    let holds = routing::carries_clients;
     let cluster = situation.cluster;
     // A holder that loses the role releases the VIP before any other service changes.
     let is_retired = holds(component) && !cluster.has_role(now, NodeRole::VipCandidate);

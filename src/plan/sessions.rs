@@ -3,8 +3,9 @@
 //! HAProxy applies a route only to new connections, and keeps readers on a server that is marked as down.
 
 use super::{Action, ActionKind, Impact, Origin, PlanInputs};
-use crate::cluster::{ClientRoute, ComponentName, Node, PoolMode, Readers, Standing};
+use crate::cluster::{ClientRoute, ComponentName, Node, Readers, Standing};
 use crate::component::haproxy;
+use crate::component::routing::{self, Event};
 use crate::message::{Message, msg};
 
 /// Returns one action for each such node. `planned` are the actions that change the services.
@@ -54,10 +55,8 @@ fn closing(situation: PlanInputs<'_>, planned: &[Action], node: &Node) -> Option
             msg!("the sessions on this node through port {ports} are terminated and must reconnect"),
         )
     };
-    let is_pooled = cluster.has_pooler() && left.iter().any(|route| route.name.is_none());
-    let pooled = (is_pooled && cluster.pgbouncer.uses(PoolMode::Transaction)).then(|| {
-        msg!("pooled clients in transaction mode stay connected, and leave this node after their transaction, unless it takes longer than 15 s")
-    });
+    let leaves_replica_port = left.iter().any(|route| route.name.is_none());
+    let pooled = if leaves_replica_port { routing::effects(cluster, Event::ReplicaLeaves) } else { Vec::new() };
     let backends = left.into_iter().map(|route| route.section).collect();
     let kind = ActionKind::CloseSessions { node: name.clone(), backends, is_delayed };
     let action = Action::new(kind, origin.unwrap_or(Origin::Repair), Impact::RestartReplica);

@@ -140,7 +140,7 @@ pub(super) fn stops(situation: PlanInputs<'_>) -> Vec<Action> {
             stop(Impact::Switchover).effect(PROXY_STOPS.to_message())
         }
     });
-    keepaliveds.chain(super::pooler::stops(situation)).chain(proxies).collect()
+    keepaliveds.chain(super::routing::stops(situation)).chain(proxies).collect()
 }
 
 /// Returns the node that gets the VIP when its holder releases it: the other candidate with the highest priority.

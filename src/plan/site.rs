@@ -4,9 +4,11 @@ use super::{Hosts, Plan, blocking_findings};
 use crate::cluster::{Cluster, MIRROR_PREFIX, NodeName, shell_path};
 use crate::component::checks::site::conflict;
 use crate::component::patroni::{CONFIGURATION, NEAR};
-use crate::component::{StopOf, holders};
+use crate::component::routing;
+use crate::health::UnfinishedWorkflow;
 use crate::health::{ClusterState, Database, Finding, SiteRole, SiteState, Sites, is_standby_cluster};
 use crate::message::{Message, msg};
+use crate::plan::Unfinished;
 
 const ID: &str = "change.site";
 
@@ -74,12 +76,12 @@ pub fn unready_standby(sites: &Sites) -> Option<Finding> {
 /// Describes a switchover to `sites.own`. `primary` is the leader of the other site.
 pub fn switchover_effects(cluster: &Cluster, sites: &Sites, primary: Option<&Database>) -> Vec<Message> {
     let (site, other_site) = (&sites.own.name, &sites.other.name);
-    let clients = if holders(cluster, StopOf::Leader).is_empty() {
-        msg!("Writes stop for a few seconds, and the sessions on the leader are terminated.")
-    } else {
+    let clients = if routing::holds_clients(cluster) {
         msg!(
             "Writes stop for a few seconds. Clients of PgBouncer wait, and the other sessions on the leader are terminated."
         )
+    } else {
+        msg!("Writes stop for a few seconds, and the sessions on the leader are terminated.")
     };
     let slots = primary.into_iter().flat_map(|primary| &primary.replication.slots);
     let logical = slots.filter(|(name, slot)| slot.database.is_some() && !name.starts_with(MIRROR_PREFIX));
@@ -155,4 +157,14 @@ pub fn is_following(state: &ClusterState) -> bool {
 /// Returns the time to record for a promotion. It is later than all earlier ones, even if this machine's clock is behind.
 pub fn promotion_time(sites: &Sites, now: i64) -> i64 {
     now.max(sites.own.promoted_at().max(sites.other.promoted_at()).saturating_add(1))
+}
+
+/// Describes an unfinished switchover. Neither continuing nor canceling it works without all hosts.
+pub(super) fn unfinished(workflow: &UnfinishedWorkflow, usual: Unfinished) -> Unfinished {
+    let cancel = &workflow.record.cancel;
+    let Some(resume) = workflow.record.resume.as_ref().filter(|_| !cancel.is_empty()) else { return usual };
+    let hint = msg!(
+        "If it is no longer running, run `quorate {resume}` to continue it, or `quorate {cancel}` to cancel it. If a host is lost for good, run `quorate site promote SITE` for the site that last accepted writes."
+    );
+    Unfinished { hint, ..usual }
 }

@@ -135,6 +135,9 @@ impl<'a> PlanInputs<'a> {
         action
             .risks
             .extend(self.leader_database().map_or_default(|leader| postgresql::shut_out_roles(self.cluster, leader)));
+        if action.risks.iter().any(|risk| matches!(risk, Sensitive::Connect { .. })) {
+            action.impact = Impact::RestartReplica;
+        }
         for key in roles {
             let Some((Object::Database(name), leader)) = Object::from_key(key).zip(self.leader_database()) else {
                 continue;

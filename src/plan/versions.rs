@@ -3,7 +3,7 @@
 use super::{HostView, Hosts, host};
 use crate::cluster::{Cluster, ComponentName, Daemon, Node, NodeName, OsFamily, Version};
 use crate::component::releases::{self, Versions};
-use crate::component::{Desired, haproxy, parts, pgbouncer, tested};
+use crate::component::{Desired, haproxy, parts, tested};
 use crate::health::{ClusterState, Finding};
 use crate::message::msg;
 use crate::platform;
@@ -109,10 +109,8 @@ pub fn untested_versions(cluster: &Cluster, desired: &Desired, hosts: &Hosts) ->
 /// Returns the packages of a node whose version the inventory cannot choose, with the names that they have on any supported system.
 /// Only the newest major version of PostgreSQL can be newer than any tested one.
 pub(super) fn other_packages(cluster: &Cluster, node: &Node) -> Vec<(ComponentName, String)> {
-    let mut packages = Vec::new();
-    if node.has_pooler {
-        packages.push((ComponentName::PgbouncerRw, pgbouncer::PACKAGE.to_owned()));
-    }
+    let own = crate::component::all().filter(|one| node.runs(one.name));
+    let mut packages: Vec<_> = own.filter_map(|one| Some((one.name, one.package?.name.to_owned()))).collect();
     if node.runs(ComponentName::Postgresql) {
         packages.extend(cluster.repository().map(|_| (ComponentName::Pgbackrest, "pgbackrest".to_owned())));
         let newest = cluster.postgresql.version.filter(|major| *major == tested::POSTGRESQL.newest.major());

@@ -259,7 +259,7 @@ pub fn alert_rules(cluster: &Cluster) -> String {
     let of_cluster = format!("{{cluster={}{}", quoted(cluster.name.as_str()), of_site.unwrap_or_default());
     let of_patroni = format!(",job={}}}", quoted(&job(cluster, ComponentName::Patroni)));
     let backup = BACKUP.iter().filter(|_| cluster.backup.is_some());
-    let pooler = POOLER.iter().filter(|_| cluster.has_pooler());
+    let pooler = POOLER.iter().filter(|_| cluster.has_endpoint(crate::cluster::Endpoint::PooledPrimary));
     let (sites, site) = (SITES.iter().filter(|_| cluster.site.is_some()), site_label(cluster));
     for alert in STATUS
         .iter()

@@ -6,6 +6,7 @@ use super::Style;
 use super::removal::{size, timestamp};
 use crate::backup::{BackupSet, PlannedExpiry};
 use crate::message::{Message, msg, phrase, plural};
+use crate::report::columns::Table;
 
 /// Returns the table, with how far back one can go.
 pub fn backups(sets: &[BackupSet], style: Style) -> String {
@@ -21,21 +22,15 @@ pub fn backups(sets: &[BackupSet], style: Style) -> String {
         phrase!("BACKUP SIZE"),
     ]
     .map(|title| style.translate(title));
-    let [finished, kind, duration, database, stored] = &head;
-    let width = textwrap::core::display_width;
-    let padding = |title: &str, columns: usize| " ".repeat(columns.saturating_sub(width(title)));
-    let titles =
-        format!("{finished}{}  {kind}{}  {duration}  {database}  {stored}", padding(finished, 19), padding(kind, 4));
-    let mut text = format!("{}\n", style.strong(titles));
-    let [duration, database, stored] = [duration, database, stored].map(|title| width(title));
-    for set in sets {
-        let (took, total, added) = (format!("{} s", set.seconds), size(set.size), size(set.stored));
-        let _ = writeln!(
-            text,
-            "{}  {:<4}  {took:>duration$}  {total:>database$}  {added:>stored$}",
-            time(set.done),
-            set.kind
-        );
+    let cells = |set: &BackupSet| {
+        [time(set.done).to_string(), set.kind.clone(), format!("{} s", set.seconds), size(set.size), size(set.stored)]
+    };
+    let mut table = Table::new([head].into_iter().chain(sets.iter().map(cells)));
+    table.figures = &[2, 3, 4];
+    let mut lines = table.lines().into_iter();
+    let mut text = format!("{}\n", style.strong(lines.next().unwrap_or_default()));
+    for (set, line) in sets.iter().zip(lines) {
+        let _ = writeln!(text, "{line}");
         if let Some(version) = &set.former_version {
             let note = msg!(
                 "this backup is from PostgreSQL {version}, before the major version was changed; `quorate extract` can read it, but only pgBackRest can restore all of it, with `--set={label}`",

@@ -1,10 +1,9 @@
 //! The certificates of a cluster as a table.
 
-use unicode_width::UnicodeWidthStr as _;
-
 use super::{Style, plain};
 use crate::health::Certificate;
 use crate::message::msg;
+use crate::report::columns::Table;
 
 /// Returns the table. A terminal that is too narrow for the serial numbers does without them.
 pub fn certificates(all: &[Certificate], style: Style) -> String {
@@ -14,20 +13,11 @@ pub fn certificates(all: &[Certificate], style: Style) -> String {
     };
     let head = [msg!("NODE"), msg!("PURPOSE"), msg!("DAYS LEFT"), msg!("ISSUER"), msg!("SERIAL")]
         .map(|head| style.translate(head));
-    let rows: Vec<[String; 5]> = all.iter().map(cells).collect();
-    let widest = |column: usize| rows.iter().chain([&head]).map(|row| row[column].width() + 2).max().unwrap_or(0);
-    let mut widths: Vec<usize> = (0..head.len()).map(widest).collect();
-    if style.width.is_some_and(|width| 4 + widths.iter().sum::<usize>() > width) {
-        widths.pop();
-    }
-    let line = |row: &[String; 5]| {
-        let padded = row.iter().zip(&widths).map(|(cell, width)| cell.clone() + &" ".repeat(width - cell.width()));
-        padded.collect::<String>().trim_end().to_owned()
-    };
-    let mut text = format!("      {}\n", style.strong(line(&head)));
-    for (one, row) in all.iter().zip(&rows) {
-        let word = style.level(one.level());
-        text.extend([&word, "  ", &line(row), "\n"]);
+    let table = Table::new([head].into_iter().chain(all.iter().map(cells)));
+    let mut lines = table.narrowed(style.width.map(|width| width.saturating_sub(6)), &[4]).lines().into_iter();
+    let mut text = format!("      {}\n", style.strong(lines.next().unwrap_or_default()));
+    for (one, line) in all.iter().zip(lines) {
+        text.extend([&style.level(one.level()), "  ", &line, "\n"]);
     }
     text
 }

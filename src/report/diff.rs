@@ -2,10 +2,6 @@
 
 use std::fmt::Write as _;
 
-use serde_json::Value;
-use similar::TextDiff;
-use unicode_width::UnicodeWidthStr as _;
-
 use super::change::{item, sign};
 use super::{Style, plain};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
@@ -13,6 +9,9 @@ use crate::plan::{
     AlteredParameter, Cause, Difference, FileDifference, HBA_FILE, RunningDifference, SettingDifference, item_changes,
     object_label,
 };
+use crate::report::columns::Table;
+use serde_json::Value;
+use similar::TextDiff;
 
 /// What the settings in the DCS are called among the files.
 pub const SETTINGS: Phrase = phrase!("Patroni's dynamic configuration (patronictl show-config)");
@@ -117,21 +116,12 @@ pub fn stat(difference: &Difference, style: Style) -> String {
                 .then(|| (style.translate(OBJECTS), cluster(), (difference.objects.len(), 0), Message::default())),
         )
         .collect();
-    let width = |of: fn(&Row) -> usize| rows.iter().map(of).max().unwrap_or(0);
-    let (paths, names) = (width(|row| row.0.width()), width(|row| row.1.width()));
-    let padded = |cell: &str, width: usize| format!("{cell}{}", " ".repeat(width - cell.width()));
-    let mut text = String::new();
-    for (path, nodes, (added, removed), remark) in &rows {
+    let cells = |(path, nodes, (added, removed), remark): Row| {
         let added = style.good(format!("{:>5}", format!("+{added}")));
         let removed = style.bad(format!("{:<5}", format!("-{removed}")));
-        let line = format!(
-            "{}  {}  {added} {removed}  {}",
-            padded(path, paths),
-            padded(nodes, names),
-            style.translate(remark)
-        );
-        let _ = writeln!(text, "{}", line.trim_end());
-    }
+        [path, nodes, format!("{added} {removed}"), style.translate(remark)]
+    };
+    let text: String = Table::new(rows.into_iter().map(cells)).lines().into_iter().map(|line| line + "\n").collect();
     text + &sum(difference, style)
 }
 

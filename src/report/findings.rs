@@ -7,6 +7,7 @@ use unicode_width::UnicodeWidthStr as _;
 use super::{Style, plain};
 use crate::health::{Finding, Level, Verdict};
 use crate::message::{Message, msg};
+use crate::report::columns::{Table, display_width};
 
 /// Where the lines below a finding begin.
 const INDENT: usize = 6;
@@ -17,9 +18,10 @@ const NARROWEST: usize = 30;
 pub fn table(findings: &[Finding], all: bool, style: Style) -> String {
     let mut text = String::new();
     let rows = rows(findings.iter().filter(|finding| all || finding.level != Level::Ok));
-    let width = rows.iter().map(|(finding, _)| finding.id.len()).max().unwrap_or(0);
-    let subjects = rows.iter().map(|(_, subjects)| style.translate(subjects).width()).max().unwrap_or(0);
-    for (finding, subject) in rows {
+    let heads = rows
+        .iter()
+        .map(|(finding, subject)| [style.level(finding.level), finding.id.to_owned(), style.translate(subject)]);
+    for (head, (finding, _)) in Table::new(heads).padded().iter().zip(rows) {
         if finding.follows.is_some() {
             let follows = msg!("also causes {id}: {text}", id = finding.id, text = finding.text);
             for line in style.lines(INDENT, &plain(&style.translate(follows))) {
@@ -27,10 +29,7 @@ pub fn table(findings: &[Finding], all: bool, style: Style) -> String {
             }
             continue;
         }
-        let word = style.level(finding.level);
-        let subject = style.translate(subject);
-        let head = format!("{word}  {:<width$}  {subject}{}", finding.id, " ".repeat(subjects - subject.width()));
-        let indent = 4 + 2 + width + 2 + subjects + 2;
+        let indent = display_width(head);
         let said = style.translate(&finding.text);
         // A text that would be squeezed beside them has the lines below. Only ASCII words cannot be wrapped.
         let longest = said.split(|letter: char| !letter.is_ascii_graphic()).map(str::len).max().unwrap_or(0);
@@ -38,7 +37,7 @@ pub fn table(findings: &[Finding], all: bool, style: Style) -> String {
         let lines = style.lines(if beside { indent } else { INDENT }, &plain(&said));
         let shown = lines.join("\n");
         let _ = if beside {
-            writeln!(text, "{head}  {}", shown.trim_start())
+            writeln!(text, "{head}{}", shown.trim_start())
         } else {
             writeln!(text, "{}\n{shown}", head.trim_end())
         };

@@ -7,6 +7,7 @@ use super::{Style, plain};
 use crate::host::journal::KeyChange;
 use crate::host::{Ending, PastRun, Undone};
 use crate::message::{Message, Phrase, msg, phrase, plural};
+use crate::report::columns::{Table, display_width};
 
 /// What the columns are called.
 const HEAD: [Phrase; 7] = [
@@ -26,32 +27,17 @@ const CHANGES: usize = 6;
 /// The table with its last line. `current` is the generation that is live, `kept` those that a rollback can go to.
 pub fn history(runs: &[PastRun], current: Option<u32>, kept: &[u32], style: Style) -> String {
     let head = HEAD.map(|title| style.translate(title));
-    let rows: Vec<[String; 7]> = runs.iter().map(|run| row(run, current, kept, style)).collect();
-    let mut widths = [0; 7];
-    for cells in rows.iter().chain([&head]) {
-        for (width, cell) in widths.iter_mut().zip(cells) {
-            *width = (*width).max(unicode_width::UnicodeWidthStr::width(cell.as_str()));
-        }
-    }
-    for spared in SPARED {
-        let shown = widths.iter().filter(|width| **width > 0);
-        if style.width.is_some_and(|screen| shown.map(|width| width + 2).sum::<usize>() > screen + 2) {
-            widths[spared] = 0;
-        }
-    }
-    let mut text = String::new();
-    let _ = writeln!(text, "{}", style.strong(line(&head, &widths, |_, cell| cell)));
-    for (run, cells) in runs.iter().zip(&rows) {
-        let painted = |index: usize, cell: String| match (index, run.result) {
-            (5, Ending::Ok) => style.good(cell),
-            (5, Ending::Running) => style.strong(cell),
-            (5, Ending::Interrupted | Ending::RolledBack | Ending::UndoneByTheHost) => style.warning(cell),
-            (5, Ending::Failed) => style.bad(cell),
-            _ => cell,
-        };
-        let _ = writeln!(text, "{}", line(cells, &widths, painted));
+    let started = head[1].clone();
+    let rows = runs.iter().map(|run| row(run, current, kept, style));
+    let mut lines = Table::new([head].into_iter().chain(rows)).narrowed(style.width, &SPARED).lines().into_iter();
+    let head = lines.next().unwrap_or_default();
+    // The details of a run begin below its time.
+    let indent = head.split(&started).next().map_or(0, display_width).max(2);
+    let mut text = format!("{}\n", style.strong(&head));
+    for (run, line) in runs.iter().zip(lines) {
+        let _ = writeln!(text, "{line}");
         for more in details(run).iter().map(|note| style.translate(note)).chain(changes(&run.changes, style)) {
-            for line in style.lines(widths.first().copied().unwrap_or(0) + 2, &plain(&more)) {
+            for line in style.lines(indent, &plain(&more)) {
                 let _ = writeln!(text, "{}", style.faint(line));
             }
         }
@@ -84,7 +70,7 @@ fn short_command(run: &PastRun) -> Option<&str> {
 }
 
 fn row(run: &PastRun, current: Option<u32>, kept: &[u32], style: Style) -> [String; 7] {
-    [
+    let mut cells = [
         run.run.clone(),
         // Without the seconds: 2026-11-25T14:02:11Z.
         run.at.get(..16).unwrap_or(&run.at).replace('T', " "),
@@ -94,16 +80,14 @@ fn row(run: &PastRun, current: Option<u32>, kept: &[u32], style: Style) -> [Stri
         style.translate(result(run)),
         run.seconds.map_or_else(|| "-".to_owned(), time),
     ]
-    .map(|cell| plain(&cell))
-}
-
-fn line(cells: &[String; 7], widths: &[usize; 7], painted: impl Fn(usize, String) -> String) -> String {
-    let shown = cells.iter().zip(widths).enumerate().filter(|(_, (_, width))| **width > 0);
-    let cells = shown.map(|(index, (cell, width))| {
-        let pad = " ".repeat(width.saturating_sub(unicode_width::UnicodeWidthStr::width(cell.as_str())));
-        if index == 6 { cell.clone() } else { painted(index, cell.clone()) + &pad }
-    });
-    cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
+    .map(|cell| plain(&cell));
+    cells[5] = match run.result {
+        Ending::Ok => style.good(&cells[5]),
+        Ending::Running => style.strong(&cells[5]),
+        Ending::Interrupted | Ending::RolledBack | Ending::UndoneByTheHost => style.warning(&cells[5]),
+        Ending::Failed => style.bad(&cells[5]),
+    };
+    cells
 }
 
 /// A run that ended well made its generation; any other left the one that was.

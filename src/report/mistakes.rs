@@ -1,10 +1,9 @@
 //! The table of `quorate extract --find`.
 
-use unicode_width::UnicodeWidthStr;
-
 use super::{Style, plain};
 use crate::backup::{Mistake, MistakeKind};
 use crate::message::{Message, Phrase, msg, phrase};
+use crate::report::columns::Table;
 
 const HEAD: [Phrase; 7] = [
     phrase!("TRANSACTION"),
@@ -21,18 +20,8 @@ const NAMED: usize = 50;
 
 /// Returns a row for each transaction.
 pub fn mistakes(found: &[Mistake], style: Style) -> String {
-    let rows: Vec<[String; 7]> = std::iter::once(HEAD.map(|head| style.translate(head)))
-        .chain(found.iter().map(|one| cells(one, style)))
-        .collect();
-    let mut lines = vec![String::new(); rows.len()];
-    for column in 0..HEAD.len() {
-        let cells = rows.iter().filter_map(|row| row.get(column));
-        let width = cells.clone().map(|cell| cell.width()).max().unwrap_or_default();
-        for (line, cell) in lines.iter_mut().zip(cells) {
-            line.extend([cell.as_str(), &" ".repeat(width + 2 - cell.width())]);
-        }
-    }
-    lines.iter().flat_map(|line| [line.trim_end(), "\n"]).collect()
+    let rows = [HEAD.map(|head| style.translate(head))].into_iter().chain(found.iter().map(|one| cells(one, style)));
+    Table::new(rows).lines().join("\n") + "\n"
 }
 
 fn cells(mistake: &Mistake, style: Style) -> [String; 7] {

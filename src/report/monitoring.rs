@@ -11,84 +11,8 @@ use crate::health::{
     Role, SiteRole, Status, WAL_DISK, WRAPAROUND,
 };
 
-/// Returns the metrics in Prometheus's text format. What nobody could tell has no sample.
-pub fn prometheus(status: &Status) -> String {
-    let mut text = String::new();
-    let cluster = &status.cluster;
-    let mut whole = |name: &str, help: &str, value: Option<usize>| {
-        let _ = writeln!(text, "# HELP quorate_{name} {help}\n# TYPE quorate_{name} gauge");
-        if let Some(value) = value {
-            let _ = writeln!(text, "quorate_{name}{{cluster=\"{cluster}\"}} {value}");
-        }
-    };
-    let count = |level| status.findings.iter().filter(|finding| finding.level == level).count();
-    whole(
-        "level",
-        "Cluster health: 0 = healthy, 1 = serving but degraded, 2 = down or about to fail.",
-        Some(level(status.level).into()),
-    );
-    whole("warnings", "Number of findings at level WARN.", Some(count(Level::Degraded)));
-    // A cluster can be down without any FAIL finding, for example when no host is reachable.
-    let failures = count(Level::Down).max(usize::from(status.level == Level::Down));
-    whole("failures", "Number of findings at level FAIL; at least 1 while the cluster is down.", Some(failures));
-    whole(
-        "takes_writes",
-        "Whether a client could log in through the write port, and the leader can commit.",
-        status.takes_writes().map(usize::from),
-    );
-    whole(
-        "can_lose_hosts",
-        "Number of additional host failures that the cluster can tolerate.",
-        status.can_lose.map(|hosts| usize::try_from(hosts).unwrap_or(0)),
-    );
-    let backup = status.backup_seconds.and_then(|seconds| usize::try_from(seconds).ok());
-    whole("backup_age_seconds", "Age of the last backup in seconds.", backup);
-    let reports = |id: &str| status.findings.iter().any(|finding| finding.id == id);
-    let has_backups = backup.is_some() || reports("backup.last");
-    let failing = has_backups.then(|| reports("backup.last").into());
-    whole("backup_failing", "Whether a backup has failed since the last successful one, or is overdue.", failing);
-    let corrupt = has_backups.then(|| reports("backup.checksums").into());
-    whole("backup_checksum_errors", "Whether a backup has found corrupt pages that are not repaired yet.", corrupt);
-    archive(status, &mut text);
-    let mut each = |name: &str, help: &str, value: &dyn Fn(&NodeStatus) -> Option<u64>| {
-        let _ = writeln!(text, "# HELP quorate_node_{name} {help}\n# TYPE quorate_node_{name} gauge");
-        for (node, value) in status.nodes.iter().filter_map(|node| Some((&node.node, value(node)?))) {
-            let _ = writeln!(text, "quorate_node_{name}{{cluster=\"{cluster}\",node=\"{node}\"}} {value}");
-        }
-    };
-    each("answers", "Whether the host responded to quorate over SSH.", &|node| Some(node.answers.into()));
-    each("leads", "Whether the node is the Patroni leader.", &|node| Some((node.role? == Role::Leader).into()));
-    each("works", "Whether PostgreSQL on the node is running as the leader or streaming from it.", &|node| {
-        (node.answers && node.has_role(NodeRole::Database)).then(|| node.works.into())
-    });
-    each("timeline", "PostgreSQL timeline of the node.", &|node| node.timeline?.try_into().ok());
-    each("lag_bytes", "Replay lag of the node behind the leader in bytes.", &|node| node.lag_bytes);
-    each("offered", "Whether HAProxy routes clients to the node.", &|node| {
-        Some((node.clients? != Clients::Nobody).into())
-    });
-    each("vip", "Whether the node holds the VIP.", &|node| Some(node.vip?.into()));
-    each("disk_percent", "Usage of the node's fullest data disk in percent.", &|node| Some(node.disk_percent?.into()));
-    each("loss_stops_writes", "Whether writes would stop if the host failed now.", &|node| {
-        Some(node.if_lost.as_ref()?.contains(&LossEffect::WritesStop).into())
-    });
-    roles(status, &mut text);
-    let _ =
-        writeln!(text, "# HELP quorate_service Whether a service on a node is healthy.\n# TYPE quorate_service gauge");
-    for (node, service) in
-        status.nodes.iter().flat_map(|node| node.services.iter().map(|service| (&node.node, service)))
-    {
-        if let Some(does) = &service.does {
-            let (name, well) = (service.component, u8::from(does.level == Level::Ok));
-            let _ =
-                writeln!(text, "quorate_service{{cluster=\"{cluster}\",node=\"{node}\",service=\"{name}\"}} {well}");
-        }
-    }
-    text
-}
-
-/// Returns the metrics whose names and units follow Prometheus's conventions. Most of them have an older name in [`prometheus`].
-/// `now` is the Unix time of the status.
-pub fn conventional_metrics(status: &Status, now: i64) -> String {
+/// Returns the metrics in Prometheus's text format. An unknown value has no sample. `now` is the Unix time of the status.
+pub fn prometheus(status: &Status, now: i64) -> String {
     let mut text = String::new();
     // A sample is its labels other than `cluster`, and its value.
     let mut gauge = |name: &str, help: &str, samples: Vec<(String, String)>| {
@@ -105,17 +29,36 @@ pub fn conventional_metrics(status: &Status, now: i64) -> String {
     gauge("failure_tolerance_nodes", help, whole(status.can_lose.map(|hosts| hosts.max(0))));
     let backup = status.backup_seconds.map(|age| now.saturating_sub_unsigned(age));
     gauge("last_backup_timestamp_seconds", "Unix time of the last backup.", whole(backup));
+    let help = "Whether a client could log in through the write port, and the leader can commit.";
+    gauge("takes_writes", help, whole(status.takes_writes().map(i64::from)));
+    let reports = |id: &str| status.findings.iter().any(|finding| finding.id == id);
+    let of_backups = |id| whole((backup.is_some() || reports("backup.last")).then(|| reports(id).into()));
+    let help = "Whether a backup has failed since the last successful one, or is overdue.";
+    gauge("backup_failing", help, of_backups("backup.last"));
+    let help = "Whether a backup has found corrupt pages that are not repaired yet.";
+    gauge("backup_checksum_errors", help, of_backups("backup.checksums"));
     let count = |level| status.findings.iter().filter(|finding| finding.level == level).count();
+    // A cluster can be down without any FAIL finding, for example when no host is reachable.
     let failures = count(Level::Down).max(usize::from(status.level == Level::Down));
     let findings = [("warn", count(Level::Degraded)), ("fail", failures)];
     let findings = findings.map(|(severity, number)| (format!(",severity=\"{severity}\""), number.to_string()));
     gauge("findings", "Number of findings; at least 1 with severity fail while the cluster is down.", findings.into());
 
-    let each = |value: &dyn Fn(&NodeStatus) -> Option<f64>| {
-        let sample = |node: &NodeStatus| Some((format!(",node=\"{}\"", node.node), value(node)?.to_string()));
+    let each = |value: &dyn Fn(&NodeStatus) -> Option<String>| {
+        let sample = |node: &NodeStatus| Some((format!(",node=\"{}\"", node.node), value(node)?));
         status.nodes.iter().filter_map(sample).collect::<Vec<_>>()
     };
-    let flag = |value: &dyn Fn(&NodeStatus) -> Option<bool>| each(&|node| Some(u8::from(value(node)?).into()));
+    let flag = |value: &dyn Fn(&NodeStatus) -> Option<bool>| each(&|node| Some(u8::from(value(node)?).to_string()));
+    gauge("node_timeline", "PostgreSQL timeline of the node.", each(&|node| Some(node.timeline?.to_string())));
+    let help = "Replay lag of the node behind the leader in bytes.";
+    gauge("node_lag_bytes", help, each(&|node| Some(node.lag_bytes?.to_string())));
+    gauge("node_vip", "Whether the node holds the VIP.", flag(&|node| node.vip));
+    let stops_writes = flag(&|node| Some(node.if_lost.as_ref()?.contains(&LossEffect::WritesStop)));
+    gauge("node_loss_stops_writes", "Whether writes would stop if the host failed now.", stops_writes);
+    let roles = status.nodes.iter().flat_map(|node| {
+        node.roles.iter().map(|role| (format!(",node=\"{}\",role=\"{role}\"", node.node), "1".to_owned()))
+    });
+    gauge("node_role", "A role of the node in the inventory.", roles.collect());
     gauge("node_up", "Whether the host responded to quorate over SSH.", flag(&|node| Some(node.answers)));
     gauge("node_is_leader", "Whether the node is the Patroni leader.", flag(&|node| Some(node.role? == Role::Leader)));
     let help = "Whether PostgreSQL on the node is running as the leader or streaming from it.";
@@ -132,7 +75,7 @@ pub fn conventional_metrics(status: &Status, now: i64) -> String {
         .filter_map(|named| Some((format!(",route=\"{}\"", named.name), u8::from(named.route.served?).to_string())));
     gauge("route_up", "Whether a port of haproxy.routes serves a new client.", routes.collect());
     let help = "Usage of the node's fullest data disk, from 0 to 1.";
-    gauge("node_disk_used_ratio", help, each(&|node| Some(f64::from(node.disk_percent?) / 100.0)));
+    gauge("node_disk_used_ratio", help, each(&|node| Some((f64::from(node.disk_percent?) / 100.0).to_string())));
     let services = status.nodes.iter().flat_map(|node| {
         node.services.iter().filter_map(move |service| {
             let healthy = u8::from(service.does.as_ref()?.level == Level::Ok);
@@ -140,6 +83,7 @@ pub fn conventional_metrics(status: &Status, now: i64) -> String {
         })
     });
     gauge("service_up", "Whether a service on a node is healthy.", services.collect());
+    archive(status, &mut gauge);
     resources(status, &mut gauge);
     pooler(status, &mut gauge);
     sites(status, &mut gauge);
@@ -240,23 +184,11 @@ fn resources(status: &Status, gauge: &mut impl FnMut(&str, &str, Vec<(String, St
     gauge("resource_status", "Level of the finding about a resource: 0 = ok, 1 = WARN, 2 = FAIL.", levels.collect());
 }
 
-/// Appends a sample for each role of each node.
-fn roles(status: &Status, text: &mut String) {
-    let cluster = &status.cluster;
-    let _ =
-        writeln!(text, "# HELP quorate_node_role A role of the node in the inventory.\n# TYPE quorate_node_role gauge");
-    for (node, role) in status.nodes.iter().flat_map(|node| node.roles.iter().map(|role| (&node.node, role))) {
-        let _ = writeln!(text, "quorate_node_role{{cluster=\"{cluster}\",node=\"{node}\",role=\"{role}\"}} 1");
-    }
-}
-
-/// Appends the metrics of the archive backlog.
-fn archive(status: &Status, text: &mut String) {
+/// Passes the metrics of the archive backlog to `gauge`.
+fn archive(status: &Status, gauge: &mut impl FnMut(&str, &str, Vec<(String, String)>)) {
     let mut gauge = |name: &str, help: &str, value: &dyn Fn(ArchiveStatus) -> Option<i128>| {
-        let _ = writeln!(text, "# HELP quorate_archive_{name} {help}\n# TYPE quorate_archive_{name} gauge");
-        if let Some(value) = status.archive.and_then(value) {
-            let _ = writeln!(text, "quorate_archive_{name}{{cluster=\"{}\"}} {value}", status.cluster);
-        }
+        let sample = status.archive.and_then(value).map(|value| (String::new(), value.to_string()));
+        gauge(&format!("archive_{name}"), help, sample.into_iter().collect());
     };
     gauge("failing", "Whether the leader's last attempt to archive WAL failed.", &|archive| {
         Some(archive.failing.into())

@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use unicode_width::UnicodeWidthStr as _;
-
 use super::change::{arrow, controls_access, items, key};
 use super::{Style, plain};
 use crate::cluster::{ComponentName, NodeRole};
@@ -14,6 +12,7 @@ use crate::plan::{
     Action, Cause, Difference, Explanation, FileDifference, HBA_FILE, HBA_KEY, HostView, Impact, IntermediateStage,
     Reason, Summary, Verb, sensitive,
 };
+use crate::report::columns::Table;
 
 /// The headings of the columns.
 const HEAD: [Phrase; 4] = [phrase!("ACTION"), phrase!("ON"), phrase!("IMPACT"), phrase!("ID")];
@@ -61,18 +60,21 @@ pub fn plan(context: &RunContext<'_>, observation: &Observation, explanation: &E
         }
     }
     let head = HEAD.map(|heading| style.translate(heading));
-    let cells: Vec<Cells> = rows.iter().map(|row| row.cells(style)).collect();
-    let columns = Columns::of(&head, &cells, style);
-    if !rows.is_empty() {
-        let _ = writeln!(text, "{}", style.faint(columns.line(&head, str::to_owned, str::to_owned)));
-    }
-    for (row, cells) in rows.iter().zip(&cells) {
-        let impact = |impact: &str| match row.impact {
+    let painted = |row: &Row<'_>| {
+        let [what, places, impact, id] = row.cells(style);
+        let impact = match row.impact {
             Impact::None | Impact::Reload => style.faint(impact),
             Impact::RestartReplica => style.warning(impact),
             _ => style.bad(impact),
         };
-        let _ = writeln!(text, "{}", columns.line(cells, impact, |id| style.faint(id)));
+        [what, places, impact, style.faint(id)]
+    };
+    let mut lines = aligned(&[head].into_iter().chain(rows.iter().map(painted)).collect::<Vec<_>>(), style).into_iter();
+    if let Some(head) = lines.next().filter(|_| !rows.is_empty()) {
+        let _ = writeln!(text, "{}", style.faint(format!("  {head}")));
+    }
+    for (row, line) in rows.iter().zip(lines) {
+        let _ = writeln!(text, "  {line}");
         for change in row.access.iter().chain(&row.changes) {
             paragraph(&mut text, INDENT, change, style, |line| line);
         }
@@ -148,31 +150,11 @@ fn stage(detour: IntermediateStage) -> Message {
 /// The description, nodes, impact and id of a row.
 type Cells = [String; 4];
 
-/// The layout of the table of actions.
-struct Columns {
-    widths: [usize; 3],
-    shows_ids: bool,
-}
-
-impl Columns {
-    /// Aligns the columns. A narrow terminal loses the ids first, then the alignment.
-    fn of(head: &Cells, rows: &[Cells], style: Style) -> Self {
-        let widest = |column: usize| {
-            let cells = rows.iter().chain([head]).filter_map(|cells| cells.get(column));
-            cells.map(|cell| cell.width()).max().unwrap_or(0)
-        };
-        let fits = |columns: usize| {
-            style.width.is_none_or(|width| (0..columns).map(|column| 2 + widest(column)).sum::<usize>() <= width)
-        };
-        Self { widths: if fits(3) { [0, 1, 2].map(widest) } else { [0; 3] }, shows_ids: fits(4) }
-    }
-
-    fn line(&self, cells: &Cells, paint_impact: impl Fn(&str) -> String, paint_id: impl Fn(&str) -> String) -> String {
-        let ([what, places, impact, id], [first, second, third]) = (cells, self.widths);
-        let gap = |cell: &str, width: usize| " ".repeat(2 + width.saturating_sub(cell.width()));
-        let id = if self.shows_ids { gap(impact, third) + &paint_id(id) } else { String::new() };
-        format!("  {what}{}{places}{}{}{id}", gap(what, first), gap(places, second), paint_impact(impact))
-    }
+/// Aligns the table of actions. A narrow terminal loses the ids first, then the alignment.
+fn aligned(rows: &[Cells], style: Style) -> Vec<String> {
+    let width = style.width.map(|width| width.saturating_sub(2));
+    let table = Table::new(rows.iter().cloned()).narrowed(width, &[3]);
+    if table.fits(width) { table.lines() } else { rows.iter().map(|cells| cells[..3].join("  ")).collect() }
 }
 
 /// Adds a text, translated, wrapped and indented.

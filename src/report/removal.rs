@@ -2,12 +2,11 @@
 
 use std::fmt::Write as _;
 
-use unicode_width::UnicodeWidthStr as _;
-
 use super::{Style, plain};
 pub(super) use crate::health::size;
 use crate::message::{Message, msg, plural};
 use crate::plan::{Removal, RemovalItem, RemovalKind};
+use crate::report::columns::{Table, display_width};
 
 /// What goes, once for all hosts that have it; then what stays, the data of each host, who is connected, and the sum.
 pub fn removal(removal: &Removal, style: Style) -> String {
@@ -39,10 +38,9 @@ pub fn removal(removal: &Removal, style: Style) -> String {
         }
     };
     paragraph(&mut text, 0, msg!("steps to remove the cluster from {nodes}:"), Style::strong);
-    let width = rows.iter().map(|(label, ..)| label.width()).max().unwrap_or(0);
-    for (label, paint, what) in rows {
-        let (gap, lines) = (" ".repeat(width - label.width()), style.lines(width + 4, &what).join("\n"));
-        let _ = writeln!(text, "  {}{gap}  {}", paint(style, label), lines.trim_start());
+    let labels = Table::new(rows.iter().map(|(label, paint, _)| [paint(style, label.clone())])).padded();
+    for (label, (.., what)) in labels.iter().zip(&rows) {
+        let _ = writeln!(text, "  {label}{}", style.lines(display_width(label) + 2, what).join("\n").trim_start());
     }
     if removal.clients > 0 {
         let clients = plural!(

@@ -2,8 +2,6 @@
 
 use std::fmt::Write as _;
 
-use unicode_width::UnicodeWidthStr as _;
-
 use super::findings::{rows, to_do};
 use super::removal::size;
 use super::routes::{named_route, route};
@@ -14,6 +12,8 @@ use crate::health::{
     age, trend,
 };
 use crate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
+use crate::plan::Unfinished;
+use crate::report::columns::{Table, display_width};
 
 /// The columns of a screen that does not say.
 const SCREEN: usize = 80;
@@ -38,12 +38,11 @@ pub fn status(status: &Status, style: Style) -> String {
         let _ = writeln!(text, "{causes}");
     }
     text.push_str(&table(status, style));
-    let places: Vec<(String, Message)> =
-        places(status).into_iter().map(|(name, what)| (style.translate(name), what)).collect();
-    let indent = places.iter().map(|(name, _)| name.width() + 2).max().unwrap_or(0);
-    for (name, what) in places {
-        let lines = style.lines(indent, &style.translate(what)).join("\n");
-        let _ = write!(text, "\n{name}{}{}", " ".repeat(indent - name.width()), lines.trim_start());
+    let places = places(status);
+    let names = Table::new(places.iter().map(|(name, _)| [style.translate(name)])).padded();
+    for (name, (_, what)) in names.iter().zip(places) {
+        let lines = style.lines(display_width(name), &style.translate(what)).join("\n");
+        let _ = write!(text, "\n{name}{}", lines.trim_start());
     }
     text.push('\n');
     text
@@ -68,7 +67,8 @@ pub(super) fn places(status: &Status) -> Vec<(Phrase, Message)> {
     });
     // A run that holds the cluster lock is known to be in progress.
     let workflow = status.workflow.as_ref().filter(|_| run.is_none()).map(|workflow| {
-        let text = msg!("{description}. {hint}", description = workflow.description(), hint = workflow.hint());
+        let Unfinished { description, hint } = Unfinished::of(workflow);
+        let text = msg!("{description}. {hint}");
         (phrase!("unfinished"), text.map_verbatim(&plain))
     });
     let releases = (!status.releases.is_empty()).then(|| crate::health::NodeRelease::describe(&status.releases));
@@ -291,40 +291,26 @@ impl ToMessage for Column {
 pub(super) type Cell = (Column, Message, Level);
 
 fn table(status: &Status, style: Style) -> String {
-    let mut columns: Vec<(Column, Vec<(String, String)>)> = Vec::new();
-    for (column, text, level) in status.nodes.iter().flat_map(|node| cells(status, node)) {
+    let rows: Vec<Vec<Cell>> = status.nodes.iter().map(|node| cells(status, node)).collect();
+    let columns: Vec<Column> = rows.iter().take(1).flatten().map(|(column, ..)| *column).collect();
+    let painted = |(_, text, level): Cell| {
         let text = plain(&style.translate(text));
-        let painted = match level {
-            Level::Ok => text.clone(),
-            Level::Degraded => style.warning(&text),
-            Level::Down => style.bad(&text),
-        };
-        if let Some((_, cells)) = columns.iter_mut().find(|(other, _)| *other == column) {
-            cells.push((text, painted));
-        } else {
-            let head = style.translate(column);
-            columns.push((column, vec![(head.clone(), style.strong(head)), (text, painted)]));
+        match level {
+            Level::Ok => text,
+            Level::Degraded => style.warning(text),
+            Level::Down => style.bad(text),
         }
-    }
-    let width = |cells: &[(String, String)]| cells.iter().map(|(text, _)| text.width()).max().unwrap_or(0);
-    let fits = |columns: &[(Column, Vec<(String, String)>)], gap: usize| {
-        let whole: usize = columns.iter().map(|(_, cells)| width(cells) + gap).sum();
-        style.width.is_none_or(|screen| whole <= screen + gap)
     };
+    let head: Vec<String> = columns.iter().map(|column| style.strong(style.translate(*column))).collect();
+    let mut table =
+        Table::new([head].into_iter().chain(rows.into_iter().map(|row| row.into_iter().map(painted).collect())));
     // Narrow gaps are used only if they save all columns.
-    let gap = if !fits(&columns, 2) && fits(&columns, 1) { 1 } else { 2 };
-    for spared in SPARED {
-        if !fits(&columns, gap) {
-            columns.retain(|(column, _)| *column != spared);
-        }
+    if !table.fits(style.width) {
+        table.gap = 1;
+        table.gap = if table.fits(style.width) { 1 } else { 2 };
     }
-    let mut lines = vec![String::new(); status.nodes.len() + 1];
-    for (_, cells) in &columns {
-        for (line, (text, painted)) in lines.iter_mut().zip(cells) {
-            line.extend([painted, &" ".repeat(width(cells) + gap - text.width())].map(String::as_str));
-        }
-    }
-    lines.iter().flat_map(|line| [line.trim_end(), "\n"]).collect()
+    let spared: Vec<usize> = SPARED.iter().filter_map(|spared| columns.iter().position(|one| one == spared)).collect();
+    table.narrowed(style.width, &spared).lines().join("\n") + "\n"
 }
 
 /// Returns a node's row. `?` marks an unknown value, and `-` one that does not apply to the node.

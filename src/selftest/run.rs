@@ -133,7 +133,7 @@ impl SelfTest {
     pub fn skips(&self, step: Step) -> bool {
         match step {
             Step::Backup | Step::Restore => self.backups == Backups::Skipped,
-            Step::Pooler => !self.scenario.cluster.has_pooler(),
+            Step::Pooler => !self.scenario.cluster.has_endpoint(crate::cluster::Endpoint::PooledPrimary),
             // The VIP can move only if a second node can hold it.
             Step::Vip => self.scenario.cluster.vip_candidates().count() < 2,
             _ => false,

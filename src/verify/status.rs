@@ -9,8 +9,8 @@ use crate::component::traits::ServiceStatus;
 use crate::component::{self, haproxy, patroni, pgbackrest};
 use crate::health::{
     Answers, Clients, ClusterState, Configuration, Database, ExpectedState, Finding, Level, NamedRoute, NodeStatus,
-    PooledPorts, PoolerLoad, Probe, Probes, QueryResult, Role, Route, Routes, Scope, Service, ServiceState, Status,
-    Verdict, WAL_DISK, answers,
+    PooledPorts, Probe, Probes, QueryResult, Role, Route, Routes, Scope, Service, ServiceState, Status, Verdict,
+    WAL_DISK, answers,
 };
 use crate::message::{Phrase, ToMessage, msg, phrase};
 
@@ -113,25 +113,12 @@ pub fn status(cluster: &Cluster, probes: &Probes) -> Status {
 
 /// Returns the ports and the load of PgBouncer, if the cluster has it.
 fn pooled_ports(cluster: &Cluster, answers: &Answers<'_>) -> Option<PooledPorts> {
-    let processes = cluster.proxies().flat_map(|node| cluster.poolers().map(move |pooler| (&node.name, pooler)));
-    let processes = processes.filter_map(|(node, pooler)| {
-        let pools = answers.get(node)?.pools(pooler)?;
-        Some(PoolerLoad {
-            node: node.clone(),
-            service: pooler.component(),
-            paused: pools.is_paused,
-            clients: pools.clients,
-            waiting: pools.waiting,
-            longest_wait_ms: pools.longest_wait_ms,
-            servers: pools.servers,
-        })
-    });
-    cluster.has_pooler().then(|| PooledPorts {
+    cluster.has_endpoint(Endpoint::PooledPrimary).then(|| PooledPorts {
         writes: entry_address(cluster, Endpoint::PooledPrimary),
         reads: entry_address(cluster, Endpoint::PooledReplicas),
         writes_served: None,
         reads_served: None,
-        processes: processes.collect(),
+        processes: crate::component::pgbouncer::loads(cluster, answers),
     })
 }
 

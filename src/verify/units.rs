@@ -63,9 +63,9 @@ fn held(answers: &Answers<'_>) -> (Message, Message) {
             msg!(
                 "this node keeps the data of the previous major version for `quorate upgrade --major --undo`, so it serves no clients and cannot be promoted"
             ),
-            upgrade.hint(),
+            crate::plan::Unfinished::of(&upgrade).hint,
         ),
-        Some(upgrade) => (msg!("a major upgrade keeps Patroni stopped"), upgrade.hint()),
+        Some(upgrade) => (msg!("a major upgrade keeps Patroni stopped"), crate::plan::Unfinished::of(&upgrade).hint),
         None => (msg!("a restore in place keeps Patroni stopped"), pgbackrest::FINISH_RESTORE.to_message()),
     }
 }

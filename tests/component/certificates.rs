@@ -111,7 +111,7 @@ fn etcd_demands_a_login_only_where_everybody_has_one() {
     let without: [fn(&mut Cluster); 5] = [
         |cluster| cluster.etcd.auth = false,
         |cluster| cluster.tls = Tls::Off,
-        |cluster| cluster.tls_turns = true,
+        |cluster| cluster.transition.etcd_accepts_both = true,
         |cluster| cluster.etcd.install = Some(InstallMethod::Package),
         |cluster| cluster.patroni.install = Some(InstallMethod::Package),
     ];

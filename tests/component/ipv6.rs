@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::process::Command;
 
-use quorate::cluster::{Cluster, EntryAddress, Facts, Firewall, FirewallMode, Tls, Version};
+use quorate::cluster::{Cluster, EntryAddress, Facts, Firewall, FirewallMode, Tls, Transition, Version};
 use quorate::component::{
     DesiredNode, Inputs, Templates, assumed_facts, certificates, changed, desired, firewalld, haproxy, keepalived,
     patroni, rules,
@@ -79,7 +79,7 @@ fn haproxy_accepts_both_families_and_connects_over_ipv6() {
 
 #[test]
 fn health_checks_are_relayed_over_ipv6_while_tls_changes() {
-    let node = render(&Cluster { api_turns: true, ..cluster("") });
+    let node = render(&cluster("").during(Transition { api_keeps_scheme: true, ..Transition::NONE }));
     let file = text(&node, haproxy::CONFIGURATION);
     assert_contains(file, &["check addr [::1] port 7000", "bind [::1]:7000\n", "    http-check send-state\n"]);
     assert_contains(file, &["use_backend patroni-db02 if ", " primary/db02; ", "\nbackend patroni-db02\n"]);

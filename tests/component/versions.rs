@@ -297,7 +297,7 @@ fn only_a_version_with_the_bug_gets_the_rule_against_chunked_requests() {
     let without_rule = Templates::embedded_text(template).unwrap().replace("transfer-encoding", "x");
     let overridden = Templates::with_overrides(&[(template.to_owned(), without_rule)].into()).unwrap();
     let mut cluster = crate::common::cluster_with("haproxy: {health_port: 8404}\nmonitoring: {allow_from: [10.9.0.7]}");
-    cluster.api_turns = true;
+    cluster.transition.api_keeps_scheme = true;
     // The health, metrics and statistics ports, and the relays of the health checks.
     for (version, rules) in [(Some(Version::new(3, 0, 11)), 6), (None, 0)] {
         cluster.haproxy.version = version;

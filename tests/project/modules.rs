@@ -18,7 +18,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("health", &["cluster"]),
     ("existing", &["cluster", "health"]),
     ("component", &["cluster", "health", "platform", "protocol"]),
-    ("verify", &["cluster", "component", "health"]),
+    ("verify", &["cluster", "component", "health", "plan"]),
     ("plan", &["cluster", "component", "existing", "health", "platform", "protocol"]),
     ("host", &["cluster", "protocol"]),
     ("artifact", &["cluster", "component"]),
@@ -423,4 +423,30 @@ fn the_architecture_shows_this_table() {
         let may: BTreeSet<String> = may.iter().map(|name| (*name).to_owned()).collect();
         assert_eq!(shown.get(*module), Some(&may), "the row of {module} in ARCHITECTURE.md");
     }
+}
+
+/// The other modules ask `Routing` what a cluster can do, or the inventory which endpoints it has.
+#[test]
+fn only_the_components_know_which_daemon_carries_clients() {
+    const NAMES: [&str; 9] = [
+        "has_pooler",
+        "is_pooler",
+        "cluster.poolers()",
+        "pgbouncer.enabled",
+        "Pooler::of",
+        "PoolerOperation",
+        "Request::Pgbouncer",
+        "HaproxyOperation",
+        "Request::Haproxy",
+    ];
+    let is_exempt = |source: &Source| {
+        source.is_test || ["cluster", "component", "inventory", "protocol"].contains(&&*source.module)
+    };
+    let mut found = Vec::new();
+    for source in sources().iter().filter(|source| !is_exempt(source)) {
+        found.extend(
+            NAMES.iter().filter(|name| source.code.contains(**name)).map(|name| format!("{}: {name}", source.path)),
+        );
+    }
+    assert!(found.is_empty(), "use `component::routing` instead:\n{}", found.join("\n"));
 }

@@ -5,7 +5,7 @@
 use quorate::cluster::{Durability, NodeName, Repository};
 use quorate::health::{Level, Probes, Silence, Status};
 use quorate::message::{Language, Message, msg};
-use quorate::report::{Style, changes, conventional_metrics, nagios, page, prometheus, status};
+use quorate::report::{Style, changes, nagios, page, prometheus, status};
 use serde_json::json;
 
 use crate::verify::client::commits_row;
@@ -356,7 +356,10 @@ fn an_etcd_outage_or_silent_hosts_give_no_harmful_advice() {
     );
     assert!(!no_etcd.iter().any(|finding| finding.text.english().contains("Patroni is not responding on any node")));
     let nobody = look(&healthy(), &[LEADER, SYNC, ASYNC]);
-    assert!(nobody.can_lose.is_none() && !prometheus(&nobody).contains("can_lose_hosts{"), "nobody could tell");
+    assert!(
+        nobody.can_lose.is_none() && !prometheus(&nobody, 0).contains("failure_tolerance_nodes{"),
+        "nobody could tell"
+    );
 }
 
 /// Its restarts and its pause look like faults, and somebody would mend them.
@@ -381,22 +384,22 @@ fn monitoring_systems_read_the_same() {
     let (line, code) = nagios(&look(&gone(healthy(), ASYNC), &[ASYNC]));
     assert!(code == 1 && line.starts_with("WARNING - ") && line.contains("db03: could not connect over SSH"), "{line}");
 
-    let metrics = prometheus(&look(&healthy(), &[ASYNC]));
-    assert!(metrics.contains("\nquorate_node_answers{cluster=\"ha\",node=\"db03\"} 0\n"), "{metrics}");
+    let metrics = prometheus(&look(&healthy(), &[ASYNC]), 0);
+    assert!(metrics.contains("\nquorate_node_up{cluster=\"ha\",node=\"db03\"} 0\n"), "{metrics}");
     assert!(
         !metrics.contains("quorate_node_lag_bytes{cluster=\"ha\",node=\"db03\"}"),
         "unknown is no figure:\n{metrics}"
     );
     for line in metrics.lines().filter(|line| !line.starts_with('#')) {
         let (name, value) = line.rsplit_once(' ').unwrap();
-        assert!(name.starts_with("quorate_") && name.ends_with("\"}") && value.parse::<u64>().is_ok(), "{line}");
+        assert!(name.starts_with("quorate_") && name.ends_with("\"}") && value.parse::<f64>().is_ok(), "{line}");
     }
 }
 
 #[test]
-fn conventional_metrics_use_ratios_and_timestamps() {
+fn metrics_use_ratios_and_timestamps() {
     let status = Status { backup_seconds: Some(600), ..look(&healthy(), &[ASYNC]) };
-    let metrics = conventional_metrics(&status, 1_000_000);
+    let metrics = prometheus(&status, 1_000_000);
     let used = f64::from(status.nodes[0].disk_percent.unwrap()) / 100.0;
     for sample in [
         "quorate_status_timestamp_seconds{cluster=\"ha\"} 1000000",
@@ -408,8 +411,9 @@ fn conventional_metrics_use_ratios_and_timestamps() {
         assert!(metrics.lines().any(|line| line == sample), "{sample} is missing in:\n{metrics}");
     }
     assert!(!metrics.contains("quorate_postgresql_up{cluster=\"ha\",node=\"db03\"}"), "{metrics}");
-    let older = prometheus(&status);
-    assert!(metrics.lines().all(|line| !older.lines().any(|old| old == line)), "a metric is printed twice");
+    let mut lines: Vec<&str> = metrics.lines().collect();
+    lines.sort_unstable();
+    assert!(lines.windows(2).all(|pair| pair[0] != pair[1]), "a metric is printed twice");
 }
 
 #[test]
@@ -477,8 +481,9 @@ fn keepalived_stopped_for_a_reboot_is_not_to_be_started_first() {
 fn a_cluster_that_is_down_has_at_least_one_failure() {
     for (name, lab, silent) in cases() {
         let look = look(&lab, &silent);
-        let metrics = prometheus(&look);
-        let failures = metrics.lines().find(|line| line.starts_with("quorate_failures")).unwrap();
+        let metrics = prometheus(&look, 0);
+        let failures =
+            metrics.lines().find(|line| line.starts_with("quorate_findings{") && line.contains("\"fail\"")).unwrap();
         assert_eq!(failures.ends_with(" 0"), look.level != Level::Down, "{name}: {failures}");
     }
 }

@@ -111,12 +111,12 @@ fn a_service_that_a_node_does_not_run_is_no_fault() {
         assert!(page(&look, "now", Style::default()).contains("<dt>roles</dt>"));
         insta::assert_snapshot!(name, screen);
     }
-    let metrics = prometheus(&look(&shaped(WITNESS, VIP), &[]));
+    let metrics = prometheus(&look(&shaped(WITNESS, VIP), &[]), 0);
     assert!(
         metrics.contains("node=\"db03\",role=\"etcd\"} 1") && !metrics.contains("db03\",service=\"patroni"),
         "{metrics}"
     );
-    assert!(!metrics.contains("quorate_node_works{cluster=\"ha\",node=\"db03\"}"), "{metrics}");
+    assert!(!metrics.contains("quorate_postgresql_up{cluster=\"ha\",node=\"db03\"}"), "{metrics}");
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn the_backlog_is_on_the_screen_in_json_and_in_the_metrics() {
                 the backlog is growing by 800 MiB per minute; 3 segments are waiting on a former leader; \
                 this WAL is archived automatically, so no action is needed";
     assert!(screen.contains(line), "{screen}");
-    let metrics = prometheus(&status);
+    let metrics = prometheus(&status, 0);
     let value = |name: &str| {
         let line = metrics.lines().find(|line| line.starts_with(&format!("quorate_archive_{name}{{")))?;
         line.rsplit(' ').next()

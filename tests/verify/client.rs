@@ -67,7 +67,7 @@ fn assert_status(status: &Status, level: Level, takes_writes: Option<bool>, word
     assert_eq!((status.level, code, status.takes_writes()), (level, level as u8, takes_writes), "{line}");
     assert_eq!(serde_json::to_value(status).unwrap()["writes"]["served"], json!(takes_writes));
     assert_eq!(line.contains("is serving writes"), takes_writes == Some(true), "{line}");
-    let metrics = prometheus(status);
+    let metrics = prometheus(status, 0);
     let sample = metrics.lines().find(|line| line.starts_with("quorate_takes_writes"));
     assert_eq!(sample.map(|sample| sample.ends_with(" 1")), takes_writes);
     let text = format!("{line}{}", status.findings.first().map_or("", |finding| finding.remedy.english()));

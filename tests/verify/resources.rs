@@ -234,7 +234,7 @@ fn a_replica_with_another_collation_library_is_not_promoted() {
 #[test]
 fn the_metrics_have_the_values_and_the_levels() {
     let lab = leader(&json!({"transaction_ids": age(2_100_000_000, 200_000_000)}));
-    let metrics = quorate::report::conventional_metrics(&quorate::verify::status(&lab.cluster, &lab.probes()), 0);
+    let metrics = quorate::report::prometheus(&quorate::verify::status(&lab.cluster, &lab.probes()), 0);
     for sample in [
         r#"quorate_transaction_id_age{cluster="ha",node="db01"} 2100000000"#,
         r#"quorate_connections_limit{cluster="ha",node="db01"} 97"#,

@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use crate::apply::call::{self, SWITCHOVER_LIMIT};
+use crate::apply::call::SWITCHOVER_LIMIT;
 use crate::apply::error::ApplyError;
 use crate::apply::members::client;
 use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
+use crate::apply::routing;
 use crate::apply::run::Run;
 use crate::apply::wait::progress::LONGEST_START;
 use crate::apply::wait::{logs, state};
@@ -151,7 +152,7 @@ pub(super) async fn route_when_writable(
     if run.observation.cluster_state.is_standby {
         return Ok(());
     }
-    let mut routing = pin!(call::follow(run, expected, former));
+    let mut routing = pin!(routing::follow(run, expected, former));
     if let Ok(routed) = timeout(REPORT_INTERVAL, &mut routing).await {
         return routed;
     }

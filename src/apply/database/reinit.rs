@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use crate::apply::call;
 use crate::apply::error::ApplyError;
 use crate::apply::poll::{Attempt, Pace, ensure_hosts_held, poll};
-use crate::apply::pooler;
 use crate::apply::run::Run;
 use crate::apply::service::STOP_LIMIT;
 use crate::apply::step::{step, waiting_for};
 use crate::apply::wait::causes::FailureWatch;
 use crate::apply::wait::progress::Progress;
 use crate::apply::wait::{health, logs, rejoin, state};
+use crate::apply::{call, client_hold};
 use crate::cluster::{ComponentName, NodeName};
 use crate::health::Finding;
 use crate::host::Command;
@@ -59,7 +58,7 @@ pub(crate) async fn reinit(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyEr
     if !begun {
         let title = msg!("starting to copy the data from the leader");
         let start = call::patroni(run, node, title, PatroniOperation::Reinitialize, Duration::from_secs(60));
-        Box::pin(pooler::drained(run, node, start)).await?;
+        Box::pin(client_hold::drained(run, node, start)).await?;
         let mark = Command::new("mark-copy", msg!("recording the start of the reinitialization"), MARK_COPY);
         step(run.events, host, mark).await?;
     }

@@ -14,12 +14,15 @@ use crate::cluster::{
     NodeName, NodeRole, POOLER_ROLE, REPLICATION_ROLE, REWIND_ROLE, Secret, SecretName, UNKNOWN_PASSWORD,
 };
 use crate::component::postgresql::{self, Object};
-use crate::component::{Content, Inputs, Sensitive};
+use crate::component::{Content, Inputs, Sensitive, routing};
 use crate::host::Host;
 use crate::message::{Message, ToMessage, msg};
 use crate::observe::Observation;
 use crate::plan::{PendingPatch, applied};
 use crate::protocol::{Password, PostgresqlOperation, Response};
+
+/// It includes a replica's wait for the replay.
+const TERMINATION_LIMIT: Duration = Duration::from_mins(2);
 
 /// Creates or updates the plan's roles and databases on the leader. The statements are idempotent.
 pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
@@ -75,8 +78,11 @@ pub(crate) async fn apply_on(run: &Run<'_>, primary: &Host, roles: &[&str]) -> R
 fn statements(run: &Run<'_>) -> Result<BTreeMap<String, Content>, ApplyError> {
     let (cluster, observation) = (run.context.cluster, run.observation);
     let state = &observation.cluster_state;
-    let Some(leader) =
-        state.leader.as_ref().and_then(|leader| state.databases.get(leader)).filter(|_| cluster.has_pooler())
+    let Some(leader) = state
+        .leader
+        .as_ref()
+        .and_then(|leader| state.databases.get(leader))
+        .filter(|_| routing::shares_connections(cluster))
     else {
         return Ok(observation.desired.roles.clone());
     };
@@ -117,7 +123,7 @@ pub(crate) async fn disable_removed_roles(run: &Run<'_>) -> Result<(), ApplyErro
         let serves = state.leader.as_ref() == Some(&host.name) || state.streaming.contains(&host.name);
         let script = postgresql::terminate_sql(&roles, serves.then(|| unreplayed.english()));
         let call = sql::execute(run, &host.name, title.clone(), &script)?;
-        call::perform(run.events, host, call.timeout(Duration::from_secs(120))).await
+        call::perform(run.events, host, call.timeout(TERMINATION_LIMIT)).await
     };
     join_all(run.hosts_with(NodeRole::Database).filter(|host| runs(&host.name)).map(terminate))
         .await
@@ -125,15 +131,32 @@ pub(crate) async fn disable_removed_roles(run: &Run<'_>) -> Result<(), ApplyErro
         .collect()
 }
 
-/// Terminates the sessions that `connect` no longer admits. PostgreSQL checks that privilege only at login. Call it when all
-/// servers are healthy.
+/// Terminates the sessions that the plan's roles and databases have shut out. PostgreSQL checks `CONNECT` only at login.
 pub(crate) async fn terminate_shut_out_sessions(run: &Run<'_>) -> Result<(), ApplyError> {
-    let Some(script) = postgresql::terminate_shut_out_sql(run.context.cluster) else { return Ok(()) };
+    let (cluster, changed) = (run.context.cluster, &run.observation.plan.roles);
+    if changed.is_empty() || cluster.postgresql.databases.iter().all(|database| database.connect.is_none()) {
+        return Ok(());
+    }
     let title = msg!("terminating the sessions that `connect` no longer admits");
-    let terminate = async |host: &Host| {
-        call::perform(run.events, host, sql::execute(run, &host.name, title.clone(), &script)?).await
+    let leader = health::current_leader(run).await?;
+    let query = sql::execute(run, &leader, title.clone(), "SELECT pg_catalog.pg_current_wal_lsn();\n")?;
+    let position = match call::send(run.host(&leader)?, &query).await? {
+        Response::Rows(position) => position,
+        other => return Err(call::unreadable(&title, &format!("{other:?}"))),
     };
-    join_all(run.hosts_with(NodeRole::Database).map(terminate)).await.into_iter().collect()
+    let state = state::query(run).await;
+    let terminate = async |host: &Host| {
+        let replayed = state.streaming.contains(&host.name).then(|| position.trim());
+        let call = sql::execute(
+            run,
+            &host.name,
+            title.clone(),
+            &postgresql::terminate_shut_out_sql(cluster, changed, replayed),
+        )?;
+        call::perform(run.events, host, call.timeout(TERMINATION_LIMIT)).await
+    };
+    let running = run.hosts_with(NodeRole::Database).filter(|host| state.is_well(&host.name));
+    join_all(running.map(terminate)).await.into_iter().collect()
 }
 
 /// Takes the access to the password verifiers away from PgBouncer's role, if the inventory no longer has PgBouncer.

@@ -7,7 +7,7 @@ use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::wait::progress::LONGEST_START;
 use crate::apply::wait::state;
-use crate::apply::{call, pooler};
+use crate::apply::{call, client_hold};
 use crate::cluster::NodeName;
 use crate::component::checks::startup;
 use crate::health::{ClusterState, NodeEvent};
@@ -35,7 +35,7 @@ pub(super) async fn restart(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyE
     // A replica may take long to replay its WAL, and no client depends on it. The checkpoint shortens the shutdown.
     let start_limit = if is_leader { LEADER_START_LIMIT } else { LONGEST_START };
     if is_leader {
-        Box::pin(pooler::prepare_pause(run, node)).await?;
+        Box::pin(client_hold::prepare_pause(run, node)).await?;
     }
     let _ = sql::checkpoint(run, node).await;
     let operation = PatroniOperation::Restart { start_seconds: start_limit.as_secs() };
@@ -48,7 +48,7 @@ pub(super) async fn restart(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyE
             // HAProxy's own health checks would need seconds to route to the leader again.
             promotion::route_when_writable(run, node, None).await
         });
-        return Box::pin(async { pooler::pause(run, node).await?.during(restarted).await }).await;
+        return Box::pin(async { client_hold::pause(run, node).await?.during(restarted).await }).await;
     }
     // While a synchronous standby is down, commits wait until the leader's Patroni has chosen another one.
     let restarted = async {
@@ -57,7 +57,7 @@ pub(super) async fn restart(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyE
             () = keep_waking_patroni(run, leader.as_ref()) => Ok(()),
         }
     };
-    Box::pin(pooler::drained(run, node, restarted)).await
+    Box::pin(client_hold::drained(run, node, restarted)).await
 }
 
 /// Keeps triggering the HA loop of the leader's Patroni, or of every Patroni if the leader is unknown. It never

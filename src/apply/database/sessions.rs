@@ -2,14 +2,12 @@
 
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
-use crate::apply::{call, pooler};
+use crate::apply::{call, client_hold, routing};
 use crate::cluster::{ClientRoute, NodeName};
 use crate::component::checks::sessions::TERMINATE_READERS;
+use crate::component::routing::Step;
 use crate::message::msg;
-use crate::protocol::{HaproxyOperation, Password, PostgresqlOperation};
-
-/// How long HAProxy's health checks may take to remove the node.
-const CHECK_SECONDS: u64 = 45;
+use crate::protocol::{Password, PostgresqlOperation};
 
 /// Closes them as soon as no proxy would route a reconnecting client to the node again. Pooled readers move away first.
 pub(crate) async fn close(
@@ -18,19 +16,16 @@ pub(crate) async fn close(
     backends: &[String],
     is_delayed: bool,
 ) -> Result<(), ApplyError> {
-    let server = node.to_string();
-    let wait =
-        HaproxyOperation::WaitUntilDown { server: server.clone(), backends: backends.to_vec(), seconds: CHECK_SECONDS };
-    call::control_haproxy(run, msg!("waiting for HAProxy to stop routing readers to {node}"), wait).await?;
+    routing::complete(run, Step::AwaitRemoval { node, routes: backends }).await?;
     if backends.iter().any(|backend| backend == ClientRoute::REPLICAS) {
-        pooler::drained(run, node, async { Ok(()) }).await?;
+        client_hold::drained(run, node, async { Ok(()) }).await?;
     }
-    let title = msg!("closing the sessions of readers on {node}");
     // PostgreSQL also knows the sessions that bypass HAProxy, and tells each client the reason.
     if is_delayed {
+        let title = msg!("closing the sessions of readers on {node}");
         let script = Password(format!("{TERMINATE_READERS};\n"));
         let terminate = PostgresqlOperation::Execute { script, primary_only: false };
-        call::perform(run.events, run.host(node)?, call::postgresql(run, node, title.clone(), terminate)?).await?;
+        call::perform(run.events, run.host(node)?, call::postgresql(run, node, title, terminate)?).await?;
     }
-    call::control_haproxy(run, title, HaproxyOperation::CloseSessions { server, backends: backends.to_vec() }).await
+    routing::complete(run, Step::CloseSessions { node, routes: backends }).await
 }

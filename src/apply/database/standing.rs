@@ -77,3 +77,27 @@ pub(crate) async fn set_after_draining(run: &Run<'_>, node: &NodeName, standing:
     }
     set(run, node, standing).await
 }
+
+/// Runs `promote` after it has lifted the node's restriction, if there is one. If the node has won the election by itself meanwhile,
+/// `await_writes` decides the result.
+pub(super) async fn promote_with_full_duty(
+    run: &Run<'_>,
+    node: &NodeName,
+    promote: impl Future<Output = Result<(), ApplyError>>,
+    await_writes: impl Future<Output = Result<(), ApplyError>>,
+) -> Result<(), ApplyError> {
+    let releases = &run.observation.cluster_state.releases;
+    let is_changing = |wanted: &&Standing| wanted.is_restricted() || releases.running.get(node) != Some(wanted);
+    let Some(restricted) = releases.decided.get(node).filter(is_changing) else { return promote.await };
+    // Patroni refuses a candidate with `nofailover`.
+    set(run, node, &restricted.with_duty(Duty::Full)).await?;
+    let promoted = promote.await;
+    if promoted.is_err() {
+        if state::query(run).await.leader.as_ref() == Some(node) {
+            return await_writes.await;
+        }
+        // If this fails too, the next `apply` restricts the node.
+        let _ = set(run, node, restricted).await;
+    }
+    promoted
+}

@@ -11,13 +11,13 @@ use tokio::time::Instant;
 
 use super::{backlog, candidate, promotion, server, settings, sql, standing, synchronous};
 use crate::apply::call::{self, MARGIN, SWITCHOVER_LIMIT};
+use crate::apply::client_hold;
 use crate::apply::error::ApplyError;
 use crate::apply::failure::{FailureKind, StepFailure};
-use crate::apply::pooler;
 use crate::apply::run::Run;
 use crate::apply::step::{step, waiting_for};
 use crate::apply::wait::{health, logs, state};
-use crate::cluster::{ComponentName, Durability, Duty, Endpoint, NodeName, NodeRole, PROBE_ROLE, SecretName, Standing};
+use crate::cluster::{ComponentName, Durability, Endpoint, NodeName, NodeRole, PROBE_ROLE, SecretName};
 use crate::component::{patroni, postgresql};
 use crate::health::ClusterState;
 use crate::host::{Call, Command, Host};
@@ -77,20 +77,7 @@ pub(crate) async fn switchover(
 /// Promotes a replica when the cluster has no leader. Patroni does not automatically promote a replica that may lack
 /// commits.
 pub(crate) async fn failover(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
-    let releases = &run.observation.cluster_state.releases;
-    let is_changing = |wanted: &&Standing| wanted.is_restricted() || releases.running.get(node) != Some(wanted);
-    let Some(restricted) = releases.decided.get(node).filter(is_changing) else { return promote(run, node).await };
-    // Patroni refuses a candidate with `nofailover`. Without that tag, the node may win the election by itself.
-    standing::set(run, node, &restricted.with_duty(Duty::Full)).await?;
-    let promoted = promote(run, node).await;
-    if promoted.is_err() {
-        if state::query(run).await.leader.as_ref() == Some(node) {
-            return accepts_writes(run, node).await;
-        }
-        // If this fails too, the next `apply` restricts the node.
-        let _ = standing::set(run, node, restricted).await;
-    }
-    promoted
+    standing::promote_with_full_duty(run, node, Box::pin(promote(run, node)), Box::pin(accepts_writes(run, node))).await
 }
 
 async fn promote(run: &Run<'_>, node: &NodeName) -> Result<(), ApplyError> {
@@ -150,7 +137,7 @@ async fn try_switchover(
     if !requested {
         server::wait_for_pending_restart(run, leader).await?;
     }
-    Box::pin(pooler::prepare_pause(run, leader)).await?;
+    Box::pin(client_hold::prepare_pause(run, leader)).await?;
     let current = Box::pin(current_obstacles(run.context, run.fleet)).await;
     match server::ensure_can_start(run, &current, leader) {
         Err(error) if !requested => return Err(settings::roll_back_parameters(run, action, leader, error).await),
@@ -216,7 +203,8 @@ async fn switch_leader(
     }
     let moved = Box::pin(async {
         let requester = start_measuring(run, leader, candidate).await?;
-        let paused = if pauses_pools { pooler::pause(run, leader).await? } else { pooler::Hold::released(run) };
+        let paused =
+            if pauses_pools { client_hold::pause(run, leader).await? } else { client_hold::Hold::released(run) };
         // Patroni answers the request up to a second after the promotion, so the pools do not wait for that.
         let route = async {
             promotion::route_when_writable(run, candidate, Some(leader)).await?;

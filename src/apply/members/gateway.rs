@@ -28,7 +28,7 @@ const UNAVAILABLE: i32 = 503;
 
 /// Returns whether a component needs [`ensure_answers`] after it has started.
 pub(crate) fn needs_check(run: &Run<'_>, component: ComponentName) -> bool {
-    component == ComponentName::Etcd && run.context.cluster.tls_turns
+    component == ComponentName::Etcd && run.context.cluster.transition.etcd_accepts_both
 }
 
 /// Restarts a member until its gateway answers without TLS. All members must be healthy.

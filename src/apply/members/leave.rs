@@ -1,8 +1,8 @@
 //! Removes a node or one of its roles from a running cluster: stops and disables its services, and removes its etcd member.
 
 use super::membership;
+use crate::apply::client_hold;
 use crate::apply::error::ApplyError;
-use crate::apply::pooler;
 use crate::apply::run::Run;
 use crate::apply::service::STOP_LIMIT;
 use crate::apply::step::step;
@@ -25,7 +25,7 @@ pub(crate) async fn leave(run: &Run<'_>, node: &NodeName, only: Option<NodeRole>
             step(run.events, host, send.arg(data).timeout(STOP_LIMIT)).await?;
         }
         let stop = Box::pin(step(run.events, host, stop_and_disable(run, host, only, stops_database)));
-        if stops_database { Box::pin(pooler::drained(run, node, stop)).await } else { stop.await }?;
+        if stops_database { Box::pin(client_hold::drained(run, node, stop)).await } else { stop.await }?;
     }
     let voters = &run.observation.cluster_state.voters;
     let may_be_member =

@@ -14,9 +14,10 @@ use crate::apply::members::{gateway, leave, maintenance, membership};
 use crate::apply::run::Run;
 use crate::apply::step::{label, step, stop_if_requested};
 use crate::apply::wait::health;
-use crate::apply::{connections, pooler, service};
-use crate::cluster::{ComponentName, NodeName, Pooler};
+use crate::apply::{connections, routing, service};
+use crate::cluster::{ComponentName, NodeName};
 use crate::component;
+use crate::component::routing::Step;
 use crate::host::confirm;
 use crate::message::msg;
 use crate::observe::Event;
@@ -183,8 +184,5 @@ async fn start_service(
         membership::allow_bootstrap(run.events, run.observation, host).await?;
     }
     service::start(run.events, host, component, part).await?;
-    match Pooler::of(component) {
-        Some(started) => pooler::verify(run, host, started).await,
-        None => Ok(()),
-    }
+    routing::perform(run, host, component, Step::TestLogin).await.map(drop)
 }

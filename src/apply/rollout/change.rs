@@ -11,14 +11,15 @@ use crate::apply::members::{client, gateway, membership};
 use crate::apply::run::Run;
 use crate::apply::step::step;
 use crate::apply::wait::{health, state};
-use crate::apply::{call, pooler, service};
-use crate::cluster::{ComponentName, NodeName, NodeRole, Pooler, Version};
-use crate::component::{self, ChangeKind, etcd, keepalived};
+use crate::apply::{call, routing, service};
+use crate::cluster::{ComponentName, NodeName, NodeRole, Version};
+use crate::component::routing::{Step, carries_clients};
+use crate::component::{self, ChangeKind, etcd};
 use crate::host::{self, Call, Host, Mode, UnitChange};
 use crate::message::{ToMessage, msg};
-use crate::observe::{Events, Observation};
+use crate::observe::Observation;
 use crate::plan::{Action, ActionKind, FileChanges, Impact};
-use crate::protocol::{EtcdOperation, HaproxyOperation, Request, UnitAction};
+use crate::protocol::{EtcdOperation, UnitAction};
 
 /// The time limit for preparing a version change. The program itself gives up after 4 minutes.
 const PREPARATION_LIMIT: Duration = Duration::from_secs(300);
@@ -58,7 +59,7 @@ pub(super) async fn change_node(
     if checks_gateway {
         change.undo_after += gateway::RESTART_LIMIT;
     }
-    let mut result = apply_change(run.events, update, host, &change).await;
+    let mut result = apply_change(run, update, host, &change).await;
     let irreversible = result.is_ok() && change.stays;
     if result.is_ok() {
         result = verify_node(run, update, host).await;
@@ -105,32 +106,19 @@ async fn end_downgrade(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
     call::perform(run.events, host, call.timeout(PREPARATION_LIMIT)).await
 }
 
-/// Applies a change on one host. A reload of HAProxy has additional steps before and after it.
+/// Applies a change on one host.
 pub(super) async fn apply_change(
-    events: &Events,
+    run: &Run<'_>,
     update: &Update<'_>,
     host: &Host,
     change: &UnitChange,
 ) -> Result<(), ApplyError> {
-    let perform = Box::pin(async { step(events, host, change.command()).await.map(drop) });
-    if update.component == ComponentName::Haproxy && change.mode == Mode::Reload {
-        keeping_server_health(events, host, perform).await
+    let perform = Box::pin(async { step(run.events, host, change.command()).await.map(drop) });
+    if change.mode == Mode::Reload {
+        routing::around_reload(run, host, update.component, perform).await
     } else {
         perform.await
     }
-}
-
-/// Performs a reload of HAProxy so that the new process starts with the results of the previous health checks.
-pub(super) async fn keeping_server_health(
-    events: &Events,
-    host: &Host,
-    reload: impl Future<Output = Result<(), ApplyError>>,
-) -> Result<(), ApplyError> {
-    let request = Request::Haproxy(HaproxyOperation::SaveState);
-    call::perform(events, host, Call::new(msg!("saving HAProxy server state"), request)).await?;
-    reload.await?;
-    let request = Request::Haproxy(HaproxyOperation::WaitForReload);
-    call::perform(events, host, Call::new(msg!("waiting for the new HAProxy process"), request)).await
 }
 
 /// Returns whether this is the service's last restart, and no voter is left out. An unreachable one keeps its version.
@@ -152,13 +140,13 @@ async fn verify_node(run: &Run<'_>, update: &Update<'_>, host: &Host) -> Result<
         settings::wait_for_reload(run, &host.name).await?;
         sql::check_hba_rules(run, &host.name).await?;
     }
-    if let Some(changed) = Pooler::of(update.component) {
-        return pooler::verify(run, host, changed).await;
+    if routing::perform(run, host, update.component, Step::TestLogin).await? {
+        return Ok(());
     }
     health::wait_for_node(run, update.health_check(), &host.name).await
 }
 
-/// Moves etcd's leadership or the VIP away from a node before its etcd, HAProxy or PgBouncer restarts. Returns the service that was stopped for that.
+/// Moves etcd's leadership or the VIP away from a node before a service restarts that they depend on. Returns the service that was stopped for that.
 async fn transfer_duty(
     run: &Run<'_>,
     update: &Update<'_>,
@@ -181,9 +169,9 @@ async fn transfer_duty(
     if update.component == ComponentName::Etcd {
         return membership::transfer_leadership(run, node).await.map(|()| None);
     }
-    let holder = ComponentName::Keepalived;
-    let moves_vip =
-        |one: &Action| one.impact >= Impact::Switchover && one.component().is_some_and(keepalived::vip_depends_on);
+    let mut carriers = component::routing::of_cluster(run.context.cluster);
+    let Some((holder, _)) = carriers.find(|(_, routing)| routing.holds_entry_address()) else { return Ok(None) };
+    let moves_vip = |one: &Action| one.impact >= Impact::Switchover && one.component().is_some_and(carries_clients);
     if !run.observation.plan.actions.iter().any(moves_vip) {
         let text = msg!("{node} now holds the VIP, and the approved plan does not include moving the VIP");
         return Err(ApplyError::Moved(text));

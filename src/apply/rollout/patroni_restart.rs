@@ -2,8 +2,8 @@
 
 use super::rollback;
 use super::update::Update;
-use crate::apply::call;
 use crate::apply::error::ApplyError;
+use crate::apply::routing;
 use crate::apply::run::Run;
 use crate::apply::step::step;
 use crate::apply::wait::health;
@@ -26,7 +26,7 @@ pub(super) async fn restart_patroni(run: &Run<'_>, update: &Update<'_>) -> Resul
     changes.sort_by_key(|(host, _)| (host.name == leader, is_healthy(host)));
     for (host, change) in &changes {
         let restart = Box::pin(restart_node(run, update, host, change, ignored));
-        let (restarted, held) = tokio::join!(restart, call::hold_up(run, &host.name, &leader));
+        let (restarted, held) = tokio::join!(restart, routing::keep_routing(run, &host.name, &leader));
         restarted.and(held)?;
     }
     health::all_members_healthy(run, 60).await

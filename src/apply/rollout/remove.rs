@@ -8,6 +8,7 @@ use crate::apply::service::STOP_LIMIT;
 use crate::apply::step::step;
 use crate::apply::wait::health;
 use crate::cluster::{ComponentName, NodeName, NodeRole};
+use crate::component::routing::Routing;
 use crate::host::Command;
 use crate::message::msg;
 use crate::plan::{self, Action, FileChanges, Verb};
@@ -20,11 +21,10 @@ pub(super) async fn stop_service(
     component: ComponentName,
     vip: Option<IpAddr>,
 ) -> Result<(), ApplyError> {
-    if let Some(pooler) = crate::cluster::Pooler::of(component) {
+    if let Some(file) = crate::component::routing::of(component).and_then(Routing::address_check_file) {
         // The node would otherwise give up the VIP when the process stops.
         let title = msg!("removing {service} from the health check of keepalived", service = component);
-        let forget =
-            Command::new("forget-pooler", title, r#"rm -f "$1""#).arg(crate::component::pgbouncer::port_file(pooler));
+        let forget = Command::new("forget-pooler", title, r#"rm -f "$1""#).arg(file);
         step(run.events, run.host(node)?, forget).await?;
     }
     // One unit, no files and no reloads. The two empty arguments mean that PostgreSQL is not stopped.

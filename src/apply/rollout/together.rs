@@ -15,9 +15,10 @@ use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
 use crate::apply::step::{on_hosts, step};
 use crate::apply::wait::{health, state};
-use crate::apply::{call, pooler};
-use crate::cluster::{Cluster, ComponentName, Endpoint, NodeName, Pooler, shell_word};
-use crate::component::haproxy;
+use crate::apply::{call, routing};
+use crate::cluster::{Cluster, Endpoint, NodeName, shell_word};
+use crate::component::routing::{Routing, Step};
+use crate::component::{self, haproxy};
 use crate::host::{self, Host, UnitChange};
 use crate::message::msg;
 use crate::plan::ActionKind;
@@ -29,8 +30,8 @@ const KEY: &str = "quorate_confirmed";
 /// The time limit for writing the decision.
 const WRITE_LIMIT: Duration = Duration::from_secs(10);
 
-/// Updates a running service on all its nodes at the same time. PgBouncer follows a new port of HAProxy in the same step, because
-/// pooled clients would have no route if the run ended in between.
+/// Updates a running service on all its nodes at the same time. The components that forward to it follow in the same step, because
+/// their clients would have no route if the run ended in between.
 pub(super) async fn change_all_nodes(run: &Run<'_>, update: &Update<'_>) -> Result<(), ApplyError> {
     let actions = || {
         run.observation.plan.actions.iter().filter_map(|action| match action.kind {
@@ -38,11 +39,12 @@ pub(super) async fn change_all_nodes(run: &Run<'_>, update: &Update<'_>) -> Resu
             _ => None,
         })
     };
-    if Pooler::of(update.component).is_some() && actions().any(|(component, _)| component == ComponentName::Haproxy) {
+    let upstream = |component| component::routing::of(component).and_then(Routing::upstream);
+    if actions().any(|(component, _)| upstream(update.component) == Some(component)) {
         return Ok(());
     }
     let followers: Vec<Update<'_>> = actions()
-        .filter(|(component, _)| update.component == ComponentName::Haproxy && Pooler::of(*component).is_some())
+        .filter(|(component, _)| upstream(*component) == Some(update.component))
         .map(|(component, action)| Update { component, parts: action.parts(), ..*update })
         .collect();
     let unit = &update.component.unit();
@@ -64,10 +66,14 @@ pub(super) async fn change_all_nodes(run: &Run<'_>, update: &Update<'_>) -> Resu
         Ok(leader) => leader,
         Err(error) => {
             let is_lost = matches!(error, ApplyError::Lost(_));
-            // The clients of a previous port need it back at once. Instances of keepalived would conflict with the lost host, so they
+            // The clients of a previous port need it back at once. The holders of the entry address would conflict with the lost host, so they
             // wait for the timers.
             let undone_now = changes.iter().filter(|(_, one, _)| {
-                if is_lost { one.component != ComponentName::Keepalived } else { one.component != update.component }
+                if is_lost {
+                    !component::routing::of(one.component).is_some_and(Routing::holds_entry_address)
+                } else {
+                    one.component != update.component
+                }
             });
             let undone =
                 join_all(undone_now.map(|(host, _, change)| step(run.events, host, host::undo_now(&change.unit))))
@@ -119,15 +125,14 @@ async fn try_out(
     // A host that is lost must not keep another one from completing its changes.
     on_hosts(run.hosts_running(update.component), |host| async move {
         for (_, one, change) in changes.iter().filter(|(at, ..)| at.name == host.name) {
-            change::apply_change(run.events, one, host, change).await?;
+            change::apply_change(run, one, host, change).await?;
         }
         Ok(())
     })
     .await?;
     health::wait_without_logs(run, update.health_check()).await?;
-    let logins =
-        changes.iter().filter_map(|(host, one, _)| Some(pooler::verify(run, host, Pooler::of(one.component)?)));
-    join_all(logins).await.into_iter().collect::<Result<(), _>>()?;
+    let logins = changes.iter().map(|(host, one, _)| routing::perform(run, host, one.component, Step::TestLogin));
+    join_all(logins).await.into_iter().collect::<Result<Vec<_>, _>>()?;
     let leader = health::current_leader(run).await?;
     if started.elapsed() > limit {
         let (until, seconds) = (msg!("all hosts to load the change"), limit.as_secs());

@@ -120,7 +120,7 @@ pub(crate) fn drive(
             return Ok(ExitCode::from(code));
         }
         context.say(msg!("{cluster} is up: read-write at {write}, read-only at {read}"));
-        if input.cluster.has_pooler() {
+        if input.cluster.has_endpoint(Endpoint::PooledPrimary) {
             let [write, read] =
                 [Endpoint::PooledPrimary, Endpoint::PooledReplicas].map(|port| entry_address(&input.cluster, port));
             context.say(msg!("Through PgBouncer: read-write at {write}, read-only at {read}"));

@@ -11,7 +11,6 @@ use quorate::cluster::{Cluster, Node, NodeName, Ssh};
 use quorate::host::Fleet;
 use quorate::message::{Message, Phrase, ToMessage, msg, phrase, plural};
 use quorate::observe::{Events, ObserveError};
-use unicode_width::UnicodeWidthStr as _;
 
 use crate::cli::context::Context;
 use crate::cli::failure::Failure;
@@ -288,11 +287,8 @@ fn show(
         ));
         lines.push((phrase!("signed"), if signed { msg!("yes") } else { msg!("no") }));
     }
-    let width = lines.iter().map(|(label, _)| context.out.translate(label).width()).max().unwrap_or(0);
-    for (label, text) in lines {
-        let (label, text) = (context.out.translate(label), quorate::report::plain(&context.out.translate(text)));
-        output::print(&format!("{label}{}  {text}\n", " ".repeat(width - label.width())));
-    }
+    let cells = |(label, text)| [context.out.translate(label), quorate::report::plain(&context.out.translate(text))];
+    output::print(&(quorate::report::Table::new(lines.into_iter().map(cells)).lines().join("\n") + "\n"));
     Ok(ExitCode::SUCCESS)
 }
 

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use quorate::cluster::{Cluster, Renewal, SecretName, Secrets, Tls};
+use quorate::cluster::{Cluster, Renewal, SecretName, Secrets, Tls, Transition};
 use quorate::component::certificates;
 use quorate::health::{Certificate, Level};
 use quorate::host::Fleet;
@@ -47,7 +47,8 @@ pub(crate) fn run(context: &Context, verb: &Certs) -> Result<ExitCode, Failure> 
 pub(super) fn client_ca(cluster: &Cluster, secrets: &Secrets) -> Result<String, Failure> {
     // Clients get both before the nodes show certificates of the new one.
     let former = secrets.get(&SecretName::FormerCertificates).is_some();
-    let cluster = Cluster { renewal: if former { Renewal::Shown } else { Renewal::Done }, ..cluster.clone() };
+    let cluster = cluster
+        .during(Transition { renewal: if former { Renewal::Shown } else { Renewal::Done }, ..cluster.transition });
     let next =
         secrets.get(&SecretName::NextCertificates).map(|next| certificates::authority_of(&cluster, next.expose()));
     let all = next.into_iter().chain([certificates::authority(&cluster, secrets)]);

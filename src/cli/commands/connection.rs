@@ -134,7 +134,7 @@ pub(crate) fn run(context: &Context, verb: &Connection) -> Result<ExitCode, Fail
     output::print(&(text + "\n"));
     if verb.format.is_none() {
         explain(context, verb, &settings);
-        if cluster.has_pooler() && !verb.pooled && verb.route.is_none() {
+        if cluster.has_endpoint(Endpoint::PooledPrimary) && !verb.pooled && verb.route.is_none() {
             context.hint(msg!("Add `--pooled` to connect through PgBouncer."));
         }
     }
@@ -160,7 +160,7 @@ fn endpoint(cluster: &Cluster, verb: &Connection) -> Result<Endpoint, Failure> {
     match (verb.pooled, verb.replica) {
         (false, false) => Ok(Endpoint::Primary),
         (false, true) => Ok(Endpoint::Replicas),
-        (true, _) if !cluster.has_pooler() => Err(Failure::usage(
+        (true, _) if !cluster.has_endpoint(Endpoint::PooledPrimary) => Err(Failure::usage(
             msg!("the cluster has no PgBouncer"),
             msg!("Omit `--pooled`, or set `pgbouncer: on` in the inventory and run `quorate apply`."),
         )),

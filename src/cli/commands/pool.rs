@@ -34,7 +34,7 @@ pub(crate) fn run(context: &Context, Pool::Reconnect { skip }: &Pool) -> Result<
     let mut input = RunInput::read(context, WORDS, BTreeSet::new())?;
     input.skip = skip.clone();
     let run = input.run_context();
-    if !run.cluster.has_pooler() {
+    if !quorate::component::routing::shares_connections(run.cluster) {
         return Err(Failure::usage(
             msg!("this cluster has no PgBouncer"),
             msg!("Check the key `pgbouncer` in the inventory."),

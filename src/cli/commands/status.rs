@@ -11,9 +11,7 @@ use quorate::cluster::{Cluster, exit};
 use quorate::health::Status as Look;
 use quorate::message::msg;
 use quorate::observe::Watch;
-use quorate::report::{
-    Style, changes, columns, conventional_metrics, nagios, page, prometheus, status, with_site_label,
-};
+use quorate::report::{Style, changes, columns, nagios, page, prometheus, status, with_site_label};
 use quorate::verify;
 
 use crate::cli::context::Context;
@@ -77,7 +75,7 @@ pub(crate) fn run(context: &Context, verb: &Status) -> Result<ExitCode, Failure>
         }
         Some(Format::Prometheus) => {
             let look = look?;
-            let metrics = prometheus(&look) + &conventional_metrics(&look, Timestamp::now().as_second());
+            let metrics = prometheus(&look, Timestamp::now().as_second());
             output::print(&with_site_label(&context.cluster()?, &metrics));
             Ok(ExitCode::SUCCESS)
         }

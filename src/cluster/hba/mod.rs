@@ -141,7 +141,7 @@ impl Cluster {
 
     /// Returns whether clients must use TLS now. PostgreSQL does not encrypt yet while a cluster is being converted.
     pub fn enforces(&self, tls: Tls) -> bool {
-        tls == Tls::Require && !self.tls_turns
+        tls == Tls::Require && !self.transition.etcd_accepts_both
     }
 
     /// Returns the rules of the inventory between the built-in ones. The rules for Patroni, replication and `verify` come first, so that

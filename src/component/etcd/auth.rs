@@ -40,7 +40,7 @@ pub fn has_users(node: &NodeInputs<'_>) -> bool {
     let cluster = node.inputs.cluster;
     cluster.etcd.auth
         && cluster.tls != Tls::Off
-        && !cluster.tls_turns
+        && !cluster.transition.etcd_accepts_both
         && Daemon::ALL.into_iter().all(|daemon| node.versions_in_cluster(daemon).all(|one| supports_users(daemon, one)))
 }
 

@@ -81,7 +81,7 @@ impl Render for Etcd {
         let etcd = &cluster.etcd;
         let version = node.version(Daemon::Etcd);
         let data_dir = etcd.data_dir.to_string_lossy().into_owned();
-        let certificates = cluster.tls != Tls::Off || cluster.tls_turns;
+        let certificates = cluster.tls != Tls::Off || cluster.transition.etcd_accepts_both;
         // Tokens are needed even if the inventory disables authentication, because only etcd's root user can disable it.
         let tokens = certificates && auth::enforces_roles(version);
         let client_url = cluster.url(Endpoint::EtcdClient, node.node);
@@ -307,7 +307,7 @@ fn listen_client_urls(cluster: &Cluster, url: &str, version: Version) -> String 
     let local = cluster.url_at(Endpoint::EtcdClient, Ipv4Addr::LOCALHOST.into());
     // 3.4 and the first of 3.5 take a socket only as HOST:PORT, which they make in the folder that they run in; the unit links to it.
     let socket = format!("unix://{}", if version.at_least(3, 6) { Endpoint::ETCD_SOCKET } else { NUMBERED_SOCKET });
-    if cluster.tls_turns {
+    if cluster.transition.etcd_accepts_both {
         format!("{url},{},{local},{socket}", url.replacen("http:", "https:", 1))
     } else if cluster.tls == Tls::Off {
         format!("{url},{local}")

@@ -13,6 +13,7 @@ mod protocol;
 mod read_routes;
 mod releases;
 mod routes;
+mod routing;
 mod rules;
 mod servers;
 mod service;
@@ -70,6 +71,7 @@ pub(super) const MASTER_SOCKET: &str = "/run/haproxy/master.sock";
 pub(super) static COMPONENT: Component = Component {
     health: Some(&Haproxy),
     service: Some(&Haproxy),
+    routing: Some(&Haproxy),
     host_checks: Some(&Haproxy),
     traffic: |cluster| {
         let ports = cluster.routes().into_iter().map(|route| route.port);
@@ -208,7 +210,7 @@ fn configuration(node: &NodeInputs<'_>, templates: &Templates) -> Result<String,
         postgresql_port: cluster.postgresql.port,
         patroni_port: cluster.patroni.port,
         patroni_certified: cluster.patroni_is_certified(),
-        patroni_turns: cluster.api_turns,
+        patroni_turns: cluster.transition.api_keeps_scheme,
         authority: AUTHORITY,
         replica_fallback: haproxy.replica_fallback,
         balance_by_source: haproxy.replica_balance == ReplicaBalance::Source,

@@ -2,7 +2,6 @@
 
 use super::{Haproxy, health};
 use crate::cluster::{Cluster, Node, NodeRole};
-use crate::component::ClientHold;
 use crate::component::checks::client::{LoginVerdict, Logins};
 use crate::component::checks::runtime;
 use crate::component::traits::ServiceStatus;
@@ -41,10 +40,6 @@ impl ServiceStatus for Haproxy {
 
     fn runtime_finding(&self, _: &RuntimeDifference) -> &'static str {
         runtime::HAPROXY
-    }
-
-    fn client_hold(&self, _: &Cluster) -> Option<ClientHold> {
-        None
     }
 
     fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> ServiceState {

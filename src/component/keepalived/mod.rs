@@ -22,6 +22,7 @@ use crate::component::firewall::Traffic;
 use crate::component::haproxy::STOP_FILE;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
+use crate::component::routing::{Routing, Step, StepRequest};
 use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout};
 use crate::component::{Build, ChangeKind, Component, HealthWait, KeepsRunning, PreflightHost, Source, pgbouncer};
@@ -39,6 +40,7 @@ pub const VIP_GUARD: &str = "/usr/local/sbin/quorate-vip-guard";
 pub(super) static COMPONENT: Component = Component {
     health: Some(&Keepalived),
     service: Some(&Keepalived),
+    routing: Some(&Keepalived),
     host_checks: Some(&Keepalived),
     traffic: |_| vec![Traffic::Vrrp],
     version_option: Some("--version"),
@@ -241,9 +243,19 @@ impl HostChecks for Keepalived {
     }
 }
 
-/// Returns whether a node gives up the VIP when this component stops there.
-pub const fn vip_depends_on(component: ComponentName) -> bool {
-    matches!(component, ComponentName::Haproxy | ComponentName::Keepalived) || component.is_pooler()
+impl Routing for Keepalived {
+    fn ports(&self, _: &Cluster) -> Vec<u16> {
+        Vec::new()
+    }
+
+    /// The VIP stays where it is in a change of leader, because every proxy reaches the new one.
+    fn request(&self, _: &Cluster, _: Step<'_>) -> Option<StepRequest> {
+        None
+    }
+
+    fn holds_entry_address(&self) -> bool {
+        true
+    }
 }
 
 /// The account that the check runs as.

@@ -2,7 +2,6 @@
 
 use super::Keepalived;
 use crate::cluster::{Cluster, ComponentName, Node, NodeRole};
-use crate::component::ClientHold;
 use crate::component::checks::client::{LoginVerdict, Logins};
 use crate::component::checks::runtime;
 use crate::component::traits::ServiceStatus;
@@ -26,10 +25,6 @@ impl ServiceStatus for Keepalived {
 
     fn runtime_finding(&self, _: &RuntimeDifference) -> &'static str {
         runtime::VIP
-    }
-
-    fn client_hold(&self, _: &Cluster) -> Option<ClientHold> {
-        None
     }
 
     fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> ServiceState {

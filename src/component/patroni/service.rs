@@ -2,7 +2,6 @@
 
 use super::{Patroni, failover, own};
 use crate::cluster::{Cluster, Node, NodeRole};
-use crate::component::ClientHold;
 use crate::component::checks::client::{LoginVerdict, Logins};
 use crate::component::checks::runtime;
 use crate::component::traits::ServiceStatus;
@@ -26,10 +25,6 @@ impl ServiceStatus for Patroni {
 
     fn runtime_finding(&self, _: &RuntimeDifference) -> &'static str {
         runtime::PATRONI
-    }
-
-    fn client_hold(&self, _: &Cluster) -> Option<ClientHold> {
-        None
     }
 
     fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> ServiceState {

@@ -14,7 +14,7 @@ pub(super) fn add(
 ) -> Result<(), RenderError> {
     let (cluster, secrets) = (node.inputs.cluster, node.inputs.secrets);
     // While the REST API turns away from TLS, it still shows one.
-    if cluster.tls == Tls::Off && !cluster.api_turns {
+    if cluster.tls == Tls::Off && !cluster.transition.api_keeps_scheme {
         return Ok(());
     }
     directories.push(parts::directory("/etc/patroni/tls", "root", "postgres", 0o750));

@@ -30,7 +30,7 @@ const FOREIGN_CERTIFICATE: &str = "server.pem";
 const CHECK: &str = r#"said=$(timeout 5 "$1" "$2" 2>&1); case $said in *"cannot load config file"*) printf "%s\n" "$said"; exit 1 ;; esac"#;
 
 /// Returns the file to which a process writes its port when it has started. keepalived checks the process while the file exists.
-pub fn port_file(pooler: Pooler) -> String {
+pub(in crate::component) fn port_file(pooler: Pooler) -> String {
     format!("/run/quorate-{}.port", pooler.component())
 }
 

@@ -1,10 +1,10 @@
 //! PgBouncer: two processes on each proxy, in front of HAProxy's two ports. `design/pooler.md` gives the reasons.
 
-mod effects;
 mod files;
 mod health;
 mod limits;
 mod releases;
+mod routing;
 mod rules;
 mod runtime;
 
@@ -12,7 +12,8 @@ use std::fmt::Display;
 
 use serde::Serialize;
 
-pub use files::{PACKAGE, PACKAGE_UNIT, is_foreign_certificate, port_file};
+pub(super) use files::port_file;
+pub use files::{PACKAGE, PACKAGE_UNIT, is_foreign_certificate};
 pub use health::{
     CONNECTIONS, LOGIN, PAUSED, RUNNING, WAITING, WRITE, blocking_transactions, cannot_pause, see_other_findings,
     wait_or_terminate,
@@ -27,8 +28,10 @@ use crate::component::firewall::Traffic;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, Render, Rollout, ServiceStatus};
-use crate::component::{ChangeKind, ClientHold, Component, HealthWait, Sensitive, StopOf};
-use crate::health::{Answers, ClusterState, Evidence, Finding, Probe, RuntimeDifference, Scope, ServiceState, Status};
+use crate::component::{ChangeKind, Component, HealthWait, Package, Sensitive};
+use crate::health::{
+    Answers, ClusterState, Evidence, Finding, PoolerLoad, Probe, RuntimeDifference, Scope, ServiceState, Status,
+};
 use crate::message::phrase;
 use crate::platform::Platform;
 
@@ -36,6 +39,7 @@ use crate::platform::Platform;
 pub(super) static PRIMARY: Component = Component {
     health: Some(&Instance(Pooler::Primary)),
     traffic: |cluster| ports(cluster).into_iter().map(Traffic::FromClients).collect(),
+    package: Some(Package { name: PACKAGE, check: releases::judge_package }),
     known_bugs: releases::FAULTS,
     recommended_releases: releases::RECOMMENDED,
     templates: embedded![
@@ -56,6 +60,7 @@ pub(super) static REPLICAS: Component = component(&Instance(Pooler::Replicas));
 const fn component(instance: &'static Instance) -> Component {
     Component {
         service: Some(instance),
+        routing: Some(instance),
         version_option: Some("--version"),
         symptoms: &[RUNNING],
         ..Component::new(instance.0.component(), instance)
@@ -131,13 +136,6 @@ impl ServiceStatus for Instance {
         runtime::finding_id(difference)
     }
 
-    fn client_hold(&self, cluster: &Cluster) -> Option<ClientHold> {
-        Some(match self.0 {
-            Pooler::Primary => ClientHold { during: StopOf::Leader, effects: effects::on_leader(cluster).collect() },
-            Pooler::Replicas => ClientHold { during: StopOf::Replica, effects: effects::on_replica(cluster).collect() },
-        })
-    }
-
     fn status(&self, _: &Node, probe: &Probe, _: &ClusterState) -> ServiceState {
         match probe.pools(self.0) {
             None => ServiceState::DOWN,
@@ -147,6 +145,24 @@ impl ServiceStatus for Instance {
             Some(_) => ServiceState::well("ok"),
         }
     }
+}
+
+/// Returns the load of each process that has responded.
+pub fn loads(cluster: &Cluster, answers: &Answers<'_>) -> Vec<PoolerLoad> {
+    let processes = cluster.proxies().flat_map(|node| cluster.poolers().map(move |pooler| (&node.name, pooler)));
+    let load = |(node, pooler): (&NodeName, Pooler)| {
+        let pools = answers.get(node)?.pools(pooler)?;
+        Some(PoolerLoad {
+            node: node.clone(),
+            service: pooler.component(),
+            paused: pools.is_paused,
+            clients: pools.clients,
+            waiting: pools.waiting,
+            longest_wait_ms: pools.longest_wait_ms,
+            servers: pools.servers,
+        })
+    };
+    processes.filter_map(load).collect()
 }
 
 /// A process and its port, as other templates get them.

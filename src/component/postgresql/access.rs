@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::sql::{identifier, literal};
+use super::Object;
+use super::sql::{self, array, identifier, literal};
 use crate::cluster::hba::Name;
 use crate::cluster::{self, Cluster, ObjectName, Role, SUPERUSER};
 use crate::component::Sensitive;
@@ -87,18 +88,26 @@ fn by_name(cluster: &Cluster) -> BTreeMap<&str, &Role> {
     cluster.postgresql.roles.iter().map(|role| (role.name.as_str(), role)).collect()
 }
 
-/// Returns the SQL that terminates the sessions without the CONNECT privilege in the databases with `connect`, if there are such databases.
-pub fn terminate_shut_out_sql(cluster: &Cluster) -> Option<String> {
+/// Returns the SQL that terminates the sessions which a change of these roles and databases has left without the CONNECT privilege.
+/// A replica first waits until it has replayed the position `replayed`, if there is one.
+pub fn terminate_shut_out_sql(cluster: &Cluster, changed: &BTreeSet<String>, replayed: Option<&str>) -> String {
     let restricted = cluster.postgresql.databases.iter().filter(|database| database.connect.is_some());
-    let names: Vec<String> = restricted.map(|database| literal(database.name.as_str())).collect();
-    (!names.is_empty()).then(|| {
-        format!(
-            "SET standard_conforming_strings = on;\nSET search_path = pg_catalog;\n\
-             SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE datname IN ({})\n\
-             AND backend_type IN ('client backend', 'walsender') AND NOT has_database_privilege(usesysid, datid, 'CONNECT');\n",
-            names.join(", ")
-        )
-    })
+    let objects = || changed.iter().filter_map(|key| Object::from_key(key));
+    let roles = objects().filter_map(|object| if let Object::Role(name) = object { Some(name) } else { None });
+    let condition = format!(
+        "datname = ANY ({}) AND NOT has_database_privilege(usesysid, datid, 'CONNECT') AND (datname = ANY ({})\n\
+         OR EXISTS (SELECT FROM pg_roles WHERE rolname = ANY ({}) AND pg_has_role(usesysid, oid, 'MEMBER')))",
+        array(restricted.map(|database| database.name.as_str())),
+        array(objects().filter_map(Object::database)),
+        array(roles),
+    );
+    let wait = replayed.map_or_default(|position| {
+        sql::wait_while(&format!("pg_is_in_recovery() AND pg_last_wal_replay_lsn() < {}", literal(position)))
+    });
+    format!(
+        "SET standard_conforming_strings = on;\nSET search_path = pg_catalog;\n{wait}{}",
+        sql::terminate(&condition)
+    )
 }
 
 /// Returns each database that `connect` is about to restrict, with the roles that lose access to it.

@@ -293,7 +293,7 @@ pub fn is_in_nodes_files(parameter: &str) -> bool {
 /// Returns whose certificates each node's PostgreSQL takes from clients, if that is not the inventory's to say.
 pub(super) fn clients_authority(cluster: &Cluster) -> Option<(&'static str, &'static str)> {
     // While nodes begin to show the cluster's certificate, or cease to, none is asked for, whatever the settings that they share say.
-    let none = || (cluster.own_roles != OwnRoles::Settled).then_some("");
+    let none = || (cluster.transition.own_roles != OwnRoles::Settled).then_some("");
     let own = cluster.own_roles_are_certified().then_some(OWN_AUTHORITY);
     Some((CLIENTS_AUTHORITY, own.or_else(none)?))
 }

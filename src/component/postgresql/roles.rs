@@ -8,7 +8,7 @@ use super::access;
 use super::locales;
 use super::memberships;
 use super::sessions::{SESSION_LIMITS, exemptions};
-use super::sql::{array, identifier, literal};
+use super::sql::{self, array, identifier, literal};
 use crate::cluster::{
     Cluster, EXPORTER_ROLE, POOLER_ROLE, PROBE_ROLE, REPLICATION_ROLE, REWIND_ROLE, SUPERUSER, SecretName,
     UNKNOWN_PASSWORD, elements,
@@ -157,22 +157,19 @@ pub fn lock_sql(roles: &BTreeSet<String>) -> String {
     )
 }
 
-/// Returns the SQL that terminates the sessions of these roles on any server. With `unreplayed`, it first gives a replica a minute to
+/// Returns the SQL that terminates the sessions of these roles on any server. With `unreplayed`, it also gives a replica a minute to
 /// replay [`lock_sql`], and fails with that error if the clients could still reconnect.
 pub fn terminate_sql(roles: &BTreeSet<String>, unreplayed: Option<&str>) -> String {
     let names = array(roles.iter().map(String::as_str));
+    let terminate = sql::terminate(&format!("usename = ANY ({names})"));
     let can_log_in = format!("EXISTS (SELECT FROM pg_roles WHERE rolname = ANY ({names}) AND rolcanlogin)");
-    let wait = unreplayed.map_or_default(|error| {
-        let pause = literal(&format!("SELECT pg_sleep(0.1) WHERE {can_log_in}"));
+    // One of the sessions may be what delays the replay, so they are also terminated before the wait.
+    let again = unreplayed.map_or_default(|error| {
         let check =
             format!("BEGIN IF {can_log_in} THEN RAISE EXCEPTION USING MESSAGE = {}; END IF; END", literal(error));
-        format!("SELECT {pause} FROM generate_series(1, 600)\n\\gexec\nDO {};\n", literal(&check))
+        format!("{}{terminate}DO {};\n", sql::wait_while(&can_log_in), literal(&check))
     });
-    format!(
-        "SET standard_conforming_strings = on;\nSET search_path = pg_catalog;\n{wait}\
-         SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity\n\
-         WHERE usename = ANY ({names}) AND backend_type IN ('client backend', 'walsender');\n"
-    )
+    format!("SET standard_conforming_strings = on;\nSET search_path = pg_catalog;\n{terminate}{again}")
 }
 
 /// Recreates the roles that Patroni created at bootstrap, and restores their privileges.

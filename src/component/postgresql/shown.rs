@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{OWN_AUTHORITY, OWN_CERTIFICATE, deviation};
-use crate::cluster::{Cluster, Node, NodeName, NodeRole, OwnRoles, SERVER_CERTIFICATE};
+use crate::cluster::{Cluster, Node, NodeName, NodeRole, OwnRoles, SERVER_CERTIFICATE, Transition};
 use crate::health::{CertificateFault, Evidence, Finding, Scope, plain};
 use crate::message::{Message, msg, plural};
 
@@ -38,7 +38,7 @@ fn value(cluster: &Cluster, node: &Node, parameter: &str) -> Option<String> {
 /// Returns the files of certificates, keys and authorities that a node's server reads, as `name=value`; nothing where all are the cluster's own.
 pub fn certificates(cluster: &Cluster, node: &NodeName, dcs: &Value) -> BTreeMap<String, String> {
     // A step on the way does without the authority of clients; it must not be taken if the last one would be refused.
-    let settled = Cluster { own_roles: OwnRoles::Settled, ..cluster.clone() };
+    let settled = cluster.during(Transition { own_roles: OwnRoles::Settled, ..cluster.transition });
     let wanted = deviation::wanted(&settled, Some(node), dcs);
     let is_file = |name: &str| name.starts_with("ssl_") && name.ends_with("_file");
     let files: Vec<(&String, String)> = wanted

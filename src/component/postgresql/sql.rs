@@ -37,6 +37,22 @@ pub(super) fn pasted_identifier(name: &str) -> String {
     format!("U&\"{escaped}\"")
 }
 
+/// Returns the statement that terminates the sessions of clients which meet a condition on `pg_stat_activity`.
+pub(super) fn terminate(condition: &str) -> String {
+    format!(
+        "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity\n\
+         WHERE backend_type IN ('client backend', 'walsender') AND {condition};\n"
+    )
+}
+
+/// Returns a psql script that waits while a condition holds, for at most a minute. Each attempt has a new snapshot.
+pub(super) fn wait_while(condition: &str) -> String {
+    format!(
+        "SELECT {} FROM generate_series(1, 600)\n\\gexec\n",
+        literal(&format!("SELECT pg_sleep(0.1) WHERE {condition}"))
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,6 +11,7 @@ use crate::health::{
     is_standby_cluster,
 };
 use crate::message::{Message, ToMessage, msg};
+use crate::plan::Unfinished;
 
 /// The id of the finding about an unfinished workflow.
 pub const WORKFLOW: &str = "change.workflow";
@@ -142,8 +143,8 @@ impl<'a> Conditions<'a> {
     }
 
     fn workflow(&self) -> Option<Finding> {
-        let workflow = self.state.workflow.as_ref()?;
-        Some(Finding::down(WORKFLOW, "cluster", workflow.description()).remedy(workflow.hint()))
+        let Unfinished { description, hint } = Unfinished::of(self.state.workflow.as_ref()?);
+        Some(Finding::down(WORKFLOW, "cluster", description).remedy(hint))
     }
 
     /// Returns the reason and the next step. It is `None` only for a condition that does not hold.

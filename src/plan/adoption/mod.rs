@@ -7,6 +7,9 @@ mod losses;
 mod proxies;
 mod servers;
 mod services;
+mod unfinished;
+
+pub(super) use unfinished::unfinished;
 
 use std::fmt::Display;
 

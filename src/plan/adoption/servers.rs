@@ -303,7 +303,7 @@ fn inventory(review: &mut Review<'_>) {
     let later = [
         ("tls", cluster.tls != Tls::Off),
         ("backup", cluster.backup.is_some()),
-        ("pgbouncer", cluster.has_pooler()),
+        ("pgbouncer", cluster.has_endpoint(crate::cluster::Endpoint::PooledPrimary)),
         ("site", cluster.site.is_some()),
         ("migrate", cluster.migrate.is_some()),
     ];

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{distinct, object_of};
-use crate::cluster::Standing;
 use crate::cluster::{Cluster, Durability, FirewallMode, Monitoring, Tls};
 use crate::component::Sensitive;
 use crate::health::plain;
@@ -159,20 +158,8 @@ fn of_settings(difference: &Difference) -> Vec<Message> {
 
 /// Describes the repair of a file that was edited or deleted on a host, or left behind by an interrupted run.
 fn of_edited_file(situation: PlanInputs<'_>, file: &FileDifference) -> Option<Message> {
-    let is_standing =
-        |key: &String| [Standing::DUTY_TAG, Standing::LIBRARIES_TAG].map(Some).contains(&key.strip_prefix("tags."));
-    if file.keys.keys().any(is_standing)
-        && file.keys.keys().all(|key| key.starts_with("tags.") || key == crate::plan::HBA_KEY)
-    {
-        let nodes = Message::list(file.nodes.iter().map(Message::verbatim));
-        let is_lifted = file.keys.get(&format!("tags.{}", Standing::DUTY_TAG)).is_some_and(|[_, new]| new.is_empty());
-        // The inventory itself can have these tags.
-        let is_free = ["tags.noloadbalance", "tags.nofailover"].iter().all(|key| file.keys.contains_key(*key));
-        return Some(match (is_lifted, is_free) {
-            (true, true) => msg!("ends the restriction of {nodes}, which can serve reads and be promoted again"),
-            (true, false) => msg!("ends the restriction of {nodes}"),
-            (false, _) => msg!("adapts {nodes} to the change of release"),
-        });
+    if let Some(change) = crate::plan::releases::changed_standing(file) {
+        return Some(change);
     }
     if !matches!(file.cause, Cause::Hand | Cause::Both) {
         return None;

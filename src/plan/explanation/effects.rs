@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::distinct;
 use crate::cluster::{ClientRoute, Cluster, ComponentName, Readers};
 use crate::component::Sensitive;
+use crate::component::routing::Event;
 use crate::component::rules::CLIENTS_PORTS;
 use crate::message::{Message, ToMessage, msg, plural};
 use crate::plan::edits::Edits;
 use crate::plan::protection::{PARAMETERS, disables_tls, turns_synchronous_mode};
-use crate::plan::{Action, ActionKind, Impact, Origin, Plan, PlanInputs, Verb, pooler, routes, sensitive};
+use crate::plan::{Action, ActionKind, Impact, Origin, Plan, PlanInputs, Verb, routes, routing, sensitive};
 
 /// The parameters that take effect only at the start of a session.
 const READ_AT_LOGIN: [&str; 6] = [
@@ -36,10 +37,8 @@ pub(super) fn describe(
     others.extend(kept_sessions(situation, edits));
     others.extend(plan.bootstrap.is_none().then(|| of_routes(situation.cluster, edits)).into_iter().flatten());
     others.extend(of_objects);
-    if situation.cluster.has_pooler() && !plan.new_passwords.is_empty() && plan.bootstrap.is_none() {
-        others.push(msg!(
-            "PgBouncer cannot open server connections for a role with a new password until one client has logged in with that password"
-        ));
+    if !plan.new_passwords.is_empty() && plan.bootstrap.is_none() {
+        others.extend(crate::component::routing::effects(situation.cluster, Event::NewPassword));
     }
     others.extend(sensitive(plan, situation.hosts).iter().filter_map(|change| match change {
         Sensitive::Durability(_) | Sensitive::Password(_) => None,
@@ -128,7 +127,7 @@ fn interruptions(situation: PlanInputs<'_>, plan: &Plan) -> Vec<Message> {
         ActionKind::Switchover(one) => routes::emptied_by_switchover(cluster, state, &one.from, one.expected.as_ref()),
         _ => Vec::new(),
     });
-    by_effect.into_iter().rev().map(sentence).chain(pooler::effects(cluster, plan)).chain(emptied).collect()
+    by_effect.into_iter().rev().map(sentence).chain(routing::effects(cluster, plan)).chain(emptied).collect()
 }
 
 /// Describes what `haproxy.routes` costs the clients that read.

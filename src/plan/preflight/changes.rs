@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole, Version};
-use crate::component::{patroni, pgbouncer, rules};
+use crate::component::{patroni, routing, rules};
 use crate::health::{ClusterState, Finding, UnfinishedWorkflow};
 use crate::message::{Message, ToMessage, msg};
 use crate::plan::admission::{Admission, Command, Condition, Conditions};
@@ -360,7 +360,12 @@ fn needed(
         Some(_) if plan.actions.iter().any(reloads_together) => {
             msg!("part of the change must reach all hosts at the same time")
         }
-        Some(_) if node.has_pooler && plan.touches(pgbouncer::PASSWORD) => {
+        Some(_)
+            if routing::all()
+                .filter(|(name, _)| node.runs(*name))
+                .filter_map(|(_, one)| one.login())
+                .any(|login| plan.touches(login.password_rule)) =>
+        {
             msg!("with its old password, its PgBouncer would reject all clients after this change")
         }
         Some(_) if shuts_out && uses_etcd => {

@@ -2,7 +2,7 @@
 
 use super::Preflight;
 use crate::cluster::{Daemon, Node, Version};
-use crate::component::{etcd, parts, pgbouncer};
+use crate::component::{etcd, parts};
 use crate::health::{Finding, Login};
 use crate::message::msg;
 use crate::plan::{HostView, host};
@@ -21,7 +21,11 @@ impl Preflight<'_> {
         let Some(host) = self.hosts.get(&node.name).filter(|host| host.survey.is_some()) else { return Vec::new() };
         let version = |daemon| self.version(node, host, daemon, *host.facts.as_ref()?.packages.get(&daemon)?);
         let daemons = platform::packaged(self.cluster).filter(|daemon| node.runs(daemon.component()));
-        available(node, host).into_iter().chain(daemons.filter_map(version)).chain(pooler(node, host)).collect()
+        available(node, host)
+            .into_iter()
+            .chain(daemons.filter_map(version))
+            .chain(distribution_packages(node, host))
+            .collect()
     }
 
     fn version(&self, node: &Node, host: &HostView, daemon: Daemon, version: Version) -> Option<Finding> {
@@ -75,10 +79,10 @@ impl Preflight<'_> {
     }
 }
 
-/// Checks the PgBouncer package that a proxy is about to install, or else the installed one.
-fn pooler(node: &Node, host: &HostView) -> Option<Finding> {
-    let package = host.package_version(pgbouncer::PACKAGE).filter(|_| node.has_pooler)?;
-    pgbouncer::judge_package(&node.name, package)
+/// Checks the packages that a node is about to install for its components, or else the installed ones.
+fn distribution_packages(node: &Node, host: &HostView) -> impl Iterator<Item = Finding> {
+    let packages = crate::component::all().filter(|one| node.runs(one.name)).filter_map(|one| one.package);
+    packages.filter_map(|package| (package.check)(&node.name, host.package_version(package.name)?))
 }
 
 /// Judges the simulated installation of a node's missing packages.

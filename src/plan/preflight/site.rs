@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::cluster::{POOLER_ROLE, SITE_SLOT};
+use crate::cluster::SITE_SLOT;
 use crate::component::checks::site::{conflict, other_system};
 use crate::component::postgresql::ORDERED;
 use crate::component::{patroni, rules};
@@ -27,7 +27,10 @@ impl Preflight<'_> {
         if plan.bootstrap.is_some() {
             return self.unfit_source(&state.sites.as_ref()?.other);
         }
-        if plan.touches(rules::TURNS_API) || self.cluster.api_turns || self.cluster.tls_turns {
+        if plan.touches(rules::TURNS_API)
+            || self.cluster.transition.api_keeps_scheme
+            || self.cluster.transition.etcd_accepts_both
+        {
             let hint = msg!(
                 "Destroy the standby site, remove `site` from the inventory of the active site, and apply the change there. Then create the standby site again."
             );
@@ -72,8 +75,9 @@ impl Preflight<'_> {
         let leader = state.databases.get(state.leader.as_ref()?)?;
         // A standby that does not stream cannot have seen the new passwords, and may need them to stream again.
         let is_current = state.sites.as_ref().is_some_and(|sites| sites.own.is_streaming);
-        let lacks_pooler = self.cluster.has_pooler() && !leader.roles.contains_key(POOLER_ROLE);
-        if is_current && plan.serving().next().is_some() && (lacks_pooler || !leader.wrong_passwords.is_empty()) {
+        let mut logins = crate::component::routing::of_cluster(self.cluster).filter_map(|(_, routing)| routing.login());
+        let lacks_role = logins.any(|login| !leader.roles.contains_key(login.role));
+        if is_current && plan.serving().next().is_some() && (lacks_role || !leader.wrong_passwords.is_empty()) {
             return Some(apply_active_first(&active.name, &msg!("the new roles or passwords")));
         }
         self.has_other_authority(active).then(|| apply_active_first(&active.name, &msg!("the new certificates")))

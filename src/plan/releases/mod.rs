@@ -6,6 +6,7 @@ mod texts;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use crossover::Crossover;
+pub(super) use texts::{changed_standing, unfinished};
 pub use texts::{indexes_at_risk, last_reader_warnings, next_step, redundancy, restriction_warning};
 
 use super::Hosts;

@@ -2,8 +2,10 @@
 
 use super::Standings;
 use crate::cluster::{ClientRoute, Cluster, Durability, Duty, Node, NodeName, Readers, Standing};
+use crate::health::UnfinishedWorkflow;
 use crate::health::{ClusterState, Dependent, DependentKind, Finding, MIXED_SYSTEMS};
 use crate::message::{Message, msg};
+use crate::plan::Unfinished;
 
 fn names<'a>(nodes: impl Iterator<Item = &'a Node>) -> Message {
     Message::list(nodes.map(|node| Message::verbatim(&node.name)))
@@ -139,5 +141,33 @@ pub fn indexes_at_risk(state: &ClusterState, node: &NodeName) -> Option<Message>
         msg!(
             "until `quorate os crossover` has rebuilt them, these indexes can miss rows and accept duplicates: {names}"
         )
+    })
+}
+
+/// Describes an unfinished crossover.
+pub(in crate::plan) fn unfinished(workflow: &UnfinishedWorkflow, usual: Unfinished) -> Unfinished {
+    let stage = &workflow.record.stage;
+    let description =
+        msg!("`quorate os crossover` has not finished (stage: {stage}), so clients and jobs may be blocked");
+    Unfinished { description, ..usual }
+}
+
+/// Describes a change of `patroni.yml` that only gives its nodes another standing.
+pub(in crate::plan) fn changed_standing(file: &crate::plan::FileDifference) -> Option<Message> {
+    let is_standing =
+        |key: &String| [Standing::DUTY_TAG, Standing::LIBRARIES_TAG].map(Some).contains(&key.strip_prefix("tags."));
+    if !file.keys.keys().any(is_standing)
+        || !file.keys.keys().all(|key| key.starts_with("tags.") || key == crate::plan::HBA_KEY)
+    {
+        return None;
+    }
+    let nodes = Message::list(file.nodes.iter().map(Message::verbatim));
+    let is_lifted = file.keys.get(&format!("tags.{}", Standing::DUTY_TAG)).is_some_and(|[_, new]| new.is_empty());
+    // The inventory itself can have these tags.
+    let is_free = ["tags.noloadbalance", "tags.nofailover"].iter().all(|key| file.keys.contains_key(*key));
+    Some(match (is_lifted, is_free) {
+        (true, true) => msg!("ends the restriction of {nodes}, which can serve reads and be promoted again"),
+        (true, false) => msg!("ends the restriction of {nodes}"),
+        (false, _) => msg!("adapts {nodes} to the change of release"),
     })
 }

@@ -192,15 +192,14 @@ pub fn args(cluster: &Cluster, node: &DesiredNode, data: &DataFolders, platform:
     let has_role = |role| node.files.iter().any(|file| file.component.role() == Some(role));
     let has_files = |name| node.files.iter().any(|file| file.component == name);
     let components = component::all().filter(|component| component.name.role().is_none_or(has_role));
-    let components = components.filter(|component| !component.name.is_pooler() || has_files(component.name));
+    let components = components.filter(|component| component.routing.is_none() || has_files(component.name));
     for trace in components.flat_map(|component| component.render.traces(platform)) {
         match trace {
             LeftoverFile::File(path) => push("trace", &path),
             LeftoverFile::WithFolders(path) => push("alone", &path),
         }
     }
-    let pooled = cluster.poolers().map(|pooler| cluster.port(pooler.endpoint()));
-    for port in cluster.routes().iter().map(|route| route.port).chain(pooled) {
+    for port in component::routing::of_cluster(cluster).flat_map(|(_, routing)| routing.ports(cluster)) {
         push("port", &port.to_string());
     }
     if let Some(target) = cluster.postgresql.wal_target() {

@@ -2,12 +2,11 @@
 
 use std::fmt::Write as _;
 
-use unicode_width::UnicodeWidthStr as _;
-
 use super::text;
 use crate::health::drill::{Drill, DrillReport, DrillResult};
 use crate::health::{Finding, Level};
 use crate::message::{Message, Phrase, ToMessage, msg, phrase};
+use crate::report::columns::Table;
 use crate::report::findings::to_do;
 use crate::report::style::NO_BREAK;
 use crate::report::{Style, plain};
@@ -57,18 +56,13 @@ pub fn drill_summary(report: &DrillReport, style: Style) -> String {
 }
 
 fn table(report: &DrillReport, style: Style) -> String {
-    let head = HEAD.map(|title| style.translate(title));
-    let rows: Vec<[String; 6]> = report.results.iter().map(|result| row(report, result, style)).collect();
-    let mut widths = [0; 6];
-    for cells in rows.iter().chain([&head]) {
-        for (width, cell) in widths.iter_mut().zip(cells) {
-            *width = cell.width().max(*width);
-        }
-    }
-    let mut out = format!("{}\n", style.strong(aligned(&head, &widths, str::to_owned)));
-    for (result, cells) in report.results.iter().zip(&rows) {
-        let level = text::outcome(report, result).0;
-        let _ = writeln!(out, "{}", aligned(cells, &widths, |word| painted(level, word.to_owned(), style)));
+    let rows = report.results.iter().map(|result| row(report, result, style));
+    let mut table = Table::new([HEAD.map(|title| style.translate(title))].into_iter().chain(rows));
+    table.figures = &[2, 3, 4, 5];
+    let mut lines = table.lines().into_iter();
+    let mut out = format!("{}\n", style.strong(lines.next().unwrap_or_default()));
+    for (result, line) in report.results.iter().zip(lines) {
+        let _ = writeln!(out, "{line}");
         out.push_str(&paragraph(2, &details(result, style), style, |line| style.faint(line)));
         for reason in text::failures(report, result) {
             out.push_str(&paragraph(2, &reason, style, |line| style.bad(line)));
@@ -91,28 +85,15 @@ fn remaining(findings: &[Finding], style: Style) -> String {
 }
 
 fn row(report: &DrillReport, result: &DrillResult, style: Style) -> [String; 6] {
+    let (level, outcome) = text::outcome(report, result);
     [
-        Message::verbatim(result.drill),
-        text::outcome(report, result).1,
-        text::seconds(result.measurement.write_outage_ms),
-        text::read_outage(result),
-        Message::verbatim(result.measurement.lost_rows),
-        text::redundancy(result),
+        result.drill.to_string(),
+        painted(level, style.translate(outcome), style),
+        style.translate(text::seconds(result.measurement.write_outage_ms)),
+        style.translate(text::read_outage(result)),
+        result.measurement.lost_rows.to_string(),
+        style.translate(text::redundancy(result)),
     ]
-    .map(|cell| style.translate(cell))
-}
-
-/// Aligns the name and the outcome to the left, and the figures to the right. `paint` colors the outcome.
-fn aligned(cells: &[String; 6], widths: &[usize; 6], paint: impl Fn(&str) -> String) -> String {
-    let cells = cells.iter().zip(widths).enumerate().map(|(index, (cell, width))| {
-        let padding = " ".repeat(width.saturating_sub(cell.width()));
-        match index {
-            0 => format!("{cell}{padding}"),
-            1 => format!("{}{padding}", paint(cell)),
-            _ => format!("{padding}{cell}"),
-        }
-    });
-    cells.collect::<Vec<_>>().join("  ")
 }
 
 /// Returns the node of the fault, and the parts of the outage that took time.

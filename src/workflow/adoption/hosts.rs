@@ -179,7 +179,8 @@ impl Stage<Adoption> for Survey {
         let is_finishing = earlier.is_some_and(|one| one.record.stage == ADOPTION_FINISHES);
         let bare = session.fleet.hosts().find(|host| !adoption.hosts.0.contains_key(&host.name));
         if let Some(earlier) = earlier.filter(|_| is_finishing && goal != Goal::Finish) {
-            return Err(task::refuse(Finding::down(STATE, "cluster", earlier.description()).remedy(earlier.hint())));
+            let earlier = crate::plan::Unfinished::of(earlier);
+            return Err(task::refuse(Finding::down(STATE, "cluster", earlier.description).remedy(earlier.hint)));
         }
         if let Some(host) = bare.filter(|_| adoption.takeover.is_prepared && !is_finishing) {
             let text = msg!("the host does not have the files of this adoption");

@@ -15,7 +15,7 @@ use crate::apply::database::shutdown::reporting_force;
 use crate::apply::members::client;
 use crate::apply::run::Run;
 use crate::apply::step::step;
-use crate::apply::{ApplyError, call, pooler};
+use crate::apply::{ApplyError, client_hold, routing};
 use crate::backup::TIME_LIMIT;
 use crate::cluster::NodeName;
 use crate::host::Command;
@@ -103,7 +103,7 @@ impl Stage<Upgrade> for PausePools {
     }
 
     async fn run(&self, upgrade: &mut Upgrade, session: &Session<'_>) -> Result<(), ApplyError> {
-        Box::pin(pooler::prepare_pause(&upgrade.run(session)?, &upgrade.roles()?.leader)).await
+        Box::pin(client_hold::prepare_pause(&upgrade.run(session)?, &upgrade.roles()?.leader)).await
     }
 
     async fn enclose(
@@ -116,11 +116,11 @@ impl Stage<Upgrade> for PausePools {
         let run = &session.run_with(observation.as_deref())?;
         let paused = async {
             let started = Instant::now();
-            Box::pin(pooler::pause(run, &leader)).await?.during(stages.run(upgrade)).await?;
+            Box::pin(client_hold::pause(run, &leader)).await?.during(stages.run(upgrade)).await?;
             upgrade.pause = Some(started.elapsed());
             Ok(())
         };
-        pooler::pause_reads(run).await?.during(Box::pin(paused)).await
+        client_hold::pause_reads(run).await?.during(Box::pin(paused)).await
     }
 }
 
@@ -237,7 +237,7 @@ async fn link_and_swap(run: &Run<'_>, roles: &MajorUpgrade, needs_files: bool) -
         join_all(upgraded).await.into_iter().collect::<Result<(), ApplyError>>()
     };
     let (swapped, upgraded, reconnected) =
-        tokio::join!(Box::pin(swap(leader)), Box::pin(standbys), Box::pin(pooler::reconnect(run)));
+        tokio::join!(Box::pin(swap(leader)), Box::pin(standbys), Box::pin(routing::reconnect(run)));
     swapped.and(upgraded).and(reconnected)
 }
 
@@ -246,7 +246,7 @@ pub(super) async fn lead(run: &Run<'_>, node: &NodeName, is_new: bool) -> Result
     let title = msg!("starting PostgreSQL as the leader");
     let has_standbys: Option<bool> = query(run.events, run.host(node)?, title, &UpgradeStep::Lead { is_new }).await?;
     // If another node has become the leader meanwhile, HAProxy's own health checks find it.
-    let _ = tokio::time::timeout(Duration::from_secs(5), Box::pin(call::follow(run, node, None))).await;
+    let _ = tokio::time::timeout(Duration::from_secs(5), Box::pin(routing::follow(run, node, None))).await;
     Ok(has_standbys.unwrap_or(true))
 }
 

@@ -12,7 +12,7 @@ use super::{FINISH, Remark, UNDO, UPGRADE, afterwards, prepare, survey, switch};
 use crate::apply::rollout::activate;
 use crate::apply::run::Run;
 use crate::apply::wait::health;
-use crate::apply::{ApplyError, pooler};
+use crate::apply::{ApplyError, routing};
 use crate::cluster::NodeName;
 use crate::health::{Finding, WorkflowKind};
 use crate::message::{Message, ToMessage, msg};
@@ -227,7 +227,7 @@ async fn promote_fallback(session: &Session<'_>, run: &Run<'_>, node: &NodeName)
     let (Run { fleet, events, .. }, fallback) = (*run, run.host(node)?);
     perform(events, [fallback], msg!("starting Patroni"), &UpgradeStep::StartPatroni).await?;
     switch::lead(run, node, false).await?;
-    pooler::reconnect(run).await?;
+    routing::reconnect(run).await?;
     // With strict synchronous replication, the next step could not commit without a standby.
     perform(
         events,

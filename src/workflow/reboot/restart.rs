@@ -73,7 +73,7 @@ async fn shut_down(run: &Run<'_>, host: &Host) -> Result<(), ApplyError> {
                 () = server::keep_waking_patroni(run, Some(&leader)) => Ok(()),
             }
         };
-        Box::pin(crate::apply::pooler::drained(run, &host.name, stop)).await?;
+        Box::pin(crate::apply::client_hold::drained(run, &host.name, stop)).await?;
         state::wait_for_patroni(run, STANDBY_LIMIT, Some(&leader), |now| !now.synchronous.contains(&host.name)).await?;
         boot::request(run, host).await
     }

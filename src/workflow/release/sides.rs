@@ -9,7 +9,7 @@ use super::{Crossing, Indexes};
 use crate::apply::database::{standing, switchover};
 use crate::apply::run::Run;
 use crate::apply::wait::{health, state};
-use crate::apply::{ApplyError, pooler};
+use crate::apply::{ApplyError, client_hold};
 use crate::cluster::{ComponentName, Duty, NodeName, NodeRole, Standing};
 use crate::health::{CROSSOVER, Finding};
 use crate::message::msg;
@@ -188,7 +188,7 @@ impl Stage<Crossing> for PausePools {
 
     async fn run(&self, crossing: &mut Crossing, session: &Session<'_>) -> Result<(), ApplyError> {
         let leader = crossing.leader(session).await?;
-        Box::pin(pooler::prepare_pause(&session.run_with(crossing.observation.as_deref())?, &leader)).await
+        Box::pin(client_hold::prepare_pause(&session.run_with(crossing.observation.as_deref())?, &leader)).await
     }
 
     async fn enclose(
@@ -201,7 +201,7 @@ impl Stage<Crossing> for PausePools {
         let run = &session.run_with(observation.as_deref())?;
         let paused = async {
             let started = Instant::now();
-            Box::pin(pooler::pause(run, &leader)).await?.during(stages.run(crossing)).await?;
+            Box::pin(client_hold::pause(run, &leader)).await?.during(stages.run(crossing)).await?;
             crossing.pause = session.earlier.is_none().then(|| started.elapsed());
             // Without a fallback, the pooled readers have no server before this.
             if session.cluster.reads_fall_back_to_leader() {
@@ -209,7 +209,7 @@ impl Stage<Crossing> for PausePools {
             }
             Box::pin(Reopen.run(crossing, session)).await
         };
-        pooler::pause_reads(run).await?.during(Box::pin(paused)).await
+        client_hold::pause_reads(run).await?.during(Box::pin(paused)).await
     }
 }
 

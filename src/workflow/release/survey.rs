@@ -229,7 +229,7 @@ fn effects(
     let old_side = Message::list(names().filter(|name| !crossover.is_new(name)).map(Message::verbatim));
     let effects = [
         switchover.map(|effect| msg!("The leader moves to {release}: {effect}.", release = crossover.target.release)),
-        Some(if cluster.has_pooler() {
+        Some(if crate::component::routing::holds_clients(cluster) {
             msg!(
                 "Until the indexes are rebuilt, pooled clients wait for up to {seconds} s (`pgbouncer.query_wait_timeout`), and other clients are rejected.",
                 seconds = cluster.pgbouncer.query_wait_timeout

@@ -25,7 +25,7 @@ use super::task::{self, Task};
 use super::{Session, left_out};
 use crate::apply::run::Run;
 use crate::apply::wait::{health, site};
-use crate::apply::{ApplyError, call};
+use crate::apply::{ApplyError, routing};
 use crate::cluster::{Cluster, Endpoint, NodeName, NodeRole};
 use crate::component::patroni;
 use crate::health::{Finding, Sites};
@@ -119,7 +119,7 @@ impl<'a> Site<'a> {
         let step = SiteStep::Promote { patroni: self.patroni(host)?, port, patch, is_other_site_lost };
         let primary: String = task::query(self.events, host, title, &step).await?;
         if let Some(node) = cluster.database_nodes().find(|node| node.name.as_str() == primary) {
-            let _ = tokio::time::timeout(ROUTING_LIMIT, Box::pin(call::follow(routing, &node.name, None))).await;
+            let _ = tokio::time::timeout(ROUTING_LIMIT, Box::pin(routing::follow(routing, &node.name, None))).await;
         }
         Ok(())
     }

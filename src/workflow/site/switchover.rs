@@ -14,7 +14,7 @@ use crate::apply::database::{backlog, sql};
 use crate::apply::run::Run;
 use crate::apply::step::step;
 use crate::apply::wait::health;
-use crate::apply::{ApplyError, pooler};
+use crate::apply::{ApplyError, client_hold};
 use crate::cluster::{Cluster, NodeRole};
 use crate::component::checks::resources::collation_refusal_between;
 use crate::component::checks::site::other_system;
@@ -219,7 +219,7 @@ impl Stage<SiteSwitchover> for PausePools {
         let (source, both) = (switchover.source(session)?, switchover.both(session)?);
         let leader = &source.leader()?.name;
         backlog::drain_before_switchover(&source.run(), leader).await?;
-        Box::pin(pooler::prepare_pause(&both.run(), leader)).await?;
+        Box::pin(client_hold::prepare_pause(&both.run(), leader)).await?;
         sql::checkpoint(&both.run(), leader).await?;
         let mark = Command::new("mark-handover", msg!("preparing the switchover"), CHECK_TIMELINES);
         step(session.events, switchover.target(session)?.leader()?, mark).await.map(drop)
@@ -233,8 +233,9 @@ impl Stage<SiteSwitchover> for PausePools {
     ) -> Result<(), ApplyError> {
         let (both, started) = (switchover.both(session)?, Instant::now());
         let run: &Run<'_> = &both.run();
-        let paused =
-            async { Box::pin(pooler::pause(run, &both.leader()?.name)).await?.during(stages.run(switchover)).await };
+        let paused = async {
+            Box::pin(client_hold::pause(run, &both.leader()?.name)).await?.during(stages.run(switchover)).await
+        };
         let result = Box::pin(paused).await;
         switchover.pause = Some(started.elapsed());
         // A failure is harmless, because the marker expires.

@@ -6,11 +6,11 @@ use crate::cluster::{Cluster, NodeName};
 use crate::component::{pgbackrest, postgresql};
 use crate::health::{ClusterState, Database, Finding};
 use crate::message::{Message, ToMessage, msg};
-use crate::plan::{Action, Origin, Plan, Switchover, Verb, pooler};
+use crate::plan::{Action, Origin, Plan, Switchover, Verb, routing};
 
 /// Returns the refusals for a plan.
 pub(super) fn refusals(cluster: &Cluster, plan: &Plan, state: &ClusterState) -> Vec<Finding> {
-    let pooled = pooler::refusal(plan, state).into_iter().collect();
+    let pooled = routing::refusal(plan, state).into_iter().collect();
     [of_leader(cluster, plan, state), next_event::refusals(cluster, plan, state), pooled].concat()
 }
 
