@@ -720,6 +720,18 @@ fn an_override_of_the_api_guard_is_used_only_if_patroni_has_no_timeouts() {
 }
 
 #[test]
+fn the_inventory_names_its_templates_relative_to_itself() {
+    let folder = folder();
+    std::fs::create_dir_all(folder.path().join("own/patroni")).unwrap();
+    std::fs::write(folder.path().join("own/patroni/handover"), "#!/bin/sh\n# overridden\n").unwrap();
+    append(folder.path(), "templates: own");
+    let elsewhere = folder.path().join("own");
+    exits(&run(&elsewhere, &["render", "-i", "../quorate.yml", "-o", "../out"]), 0);
+    let script = std::fs::read_to_string(folder.path().join("out/db01/etc/patroni/handover")).unwrap();
+    assert!(script.contains("# overridden"), "{script}");
+}
+
+#[test]
 fn render_says_what_could_not_be_installed() {
     let folder = folder();
     let inventory = folder.path().join("quorate.yml");

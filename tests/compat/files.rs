@@ -21,7 +21,7 @@ use crate::common;
 use crate::fake::bench::{Bench, archive, changed};
 
 const BEFORE_TLS: &str = "fbd1309";
-const RELEASES: [&str; 5] = [BEFORE_TLS, "0d85876", "3a96dad4", "e02e7eda", "2625b2dd"];
+const RELEASES: [&str; 6] = [BEFORE_TLS, "0d85876", "3a96dad4", "e02e7eda", "2625b2dd", "68cf0835"];
 
 fn fixture(release: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat").join(release).join(name)
@@ -233,7 +233,7 @@ fn a_cluster_is_installed_from_the_programs_in_a_bundle() {
         let selected = manifest.select_earlier_versions(&mut bench.cluster);
         let outdated = match release {
             BEFORE_TLS => 4,
-            "e02e7eda" | "2625b2dd" => 2,
+            "e02e7eda" | "2625b2dd" | "68cf0835" => 2,
             _ => 3,
         };
         assert_eq!(selected.len(), outdated, "{release}");
