@@ -20,12 +20,11 @@ mod service;
 mod sessions;
 mod sysctl;
 
-pub use build::variant_script;
-pub use health::{PORTS, restricted_reads};
+use serde::Serialize;
 use std::net::IpAddr;
 
-use serde::Serialize;
-
+pub use build::variant_script;
+pub use health::{PORTS, restricted_reads};
 pub use lifecycle::{LIFECYCLE_DROP_IN, STOP_FILE, WATCHER};
 pub use limits::{Connections, Port, connections};
 pub use named_routes::{LOGIN as ROUTE_LOGIN, logins as route_logins};
