@@ -7,7 +7,7 @@ pub(super) const UNDECODED: char = char::REPLACEMENT_CHARACTER;
 
 /// Returns the encoding of a file, or `None` if it cannot be determined with confidence.
 ///
-/// A statistical detector such as chardetng always guesses, and a wrong guess changes a password. These files have too little text for it.
+/// A statistical detector always guesses, and a wrong guess changes a password. These files have too little text for one.
 pub(super) fn detect(bytes: &[u8]) -> Option<&'static Encoding> {
     let read = |encoding: &'static Encoding| encoding.decode_without_bom_handling_and_without_replacement(bytes);
     if let Some((encoding, _)) = Encoding::for_bom(bytes) {
@@ -38,10 +38,24 @@ pub(super) fn detect(bytes: &[u8]) -> Option<&'static Encoding> {
     }
 }
 
-/// Decodes a file, as UTF-8 if its encoding is unknown. A byte order mark is kept as U+FEFF.
+/// Decodes a file. A byte order mark is kept as U+FEFF.
+///
+/// If the encoding is unknown, lines that are valid UTF-8 are kept. In the other lines, [`UNDECODED`] replaces every byte outside ASCII.
 pub(super) fn decode(bytes: &[u8]) -> String {
-    let encoding = detect(bytes).or_else(|| Some(Encoding::for_bom(bytes)?.0)).unwrap_or(UTF_8);
-    encoding.decode_without_bom_handling(bytes).0.into_owned()
+    if let Some(encoding) =
+        detect(bytes).or_else(|| Some(Encoding::for_bom(bytes)?.0).filter(|by_mark| *by_mark != UTF_8))
+    {
+        return encoding.decode_without_bom_handling(bytes).0.into_owned();
+    }
+    let (mark, bytes) = bytes.strip_prefix("\u{feff}".as_bytes()).map_or(("", bytes), |rest| ("\u{feff}", rest));
+    let mut text = mark.to_owned();
+    for line in bytes.split_inclusive(|byte| *byte == b'\n') {
+        match str::from_utf8(line) {
+            Ok(line) => text.push_str(line),
+            Err(_) => text.extend(line.iter().map(|&byte| if byte.is_ascii() { char::from(byte) } else { UNDECODED })),
+        }
+    }
+    text
 }
 
 /// Encodes text for a file. Returns `None` if the encoding is unknown and the text is not ASCII, or if the encoding lacks a character.

@@ -65,9 +65,10 @@ fn an_uncertain_encoding_is_accepted_in_comments_only() {
 #[test]
 fn a_comment_in_another_encoding_changes_no_value() {
     let text = format!("{MINIMAL}postgresql: {{databases: [Größe]}}\n");
-    for comment in
-        [legacy(WINDOWS_1252, "# prod – keep\n"), ["\u{feff}".into(), legacy(SHIFT_JIS, "# 本番\n")].concat()]
-    {
+    for comment in [
+        legacy(WINDOWS_1252, "# prod – keep\n"),
+        ["\u{feff}".into(), legacy(SHIFT_JIS, "# 本番環境のデータベース\n")].concat(),
+    ] {
         let loaded = load(&[comment, text.clone().into_bytes()].concat()).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(loaded.postgresql.databases[0].name.as_str(), "Größe");
     }
