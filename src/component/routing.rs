@@ -6,7 +6,7 @@ use crate::cluster::{Cluster, ComponentName, Node, NodeName};
 use crate::message::Message;
 use crate::protocol::Request;
 
-/// A pause or a drain ends by itself this many seconds after the last [`Step::ExtendHold`].
+/// A timer on the host ends a pause or a drain this many seconds after the last [`Step::ExtendHold`].
 pub const HOLD_SECONDS: u64 = 15;
 
 /// A component that clients pass on their way to PostgreSQL.
@@ -17,7 +17,7 @@ pub trait Routing: Sync {
     /// Returns the request that performs a step on one of its hosts, or `None` if the step does not concern it.
     fn request(&self, cluster: &Cluster, step: Step<'_>) -> Option<StepRequest>;
 
-    /// Returns what its clients notice of an event, if that differs from a connection straight to PostgreSQL.
+    /// Returns the effects of an event on its clients, if they differ from those on a direct connection to PostgreSQL.
     fn effects(&self, _cluster: &Cluster, _event: Event) -> Vec<Message> {
         Vec::new()
     }
@@ -155,7 +155,7 @@ pub fn shares_connections(cluster: &Cluster) -> bool {
     !requests(cluster, Step::Reconnect).is_empty()
 }
 
-/// Returns what the clients of a cluster notice of an event.
+/// Returns the effects of an event on the clients of a cluster.
 pub fn effects(cluster: &Cluster, event: Event) -> Vec<Message> {
     of_cluster(cluster).flat_map(|(_, routing)| routing.effects(cluster, event)).collect()
 }

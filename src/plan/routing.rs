@@ -1,4 +1,4 @@
-//! The parts of a plan that follow from the components that carry clients: their stop, their effects, and what prevents a pause.
+//! The parts of a plan that follow from the components that carry clients: their stop, their effects, and the refusal of a pause.
 
 use super::operation::guards::TRANSACTION;
 use super::{Action, ActionKind, Impact, Origin, Plan, PlanInputs, Verb, retired};

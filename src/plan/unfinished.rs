@@ -4,7 +4,7 @@ use super::{adoption, major_upgrade, releases, site};
 use crate::health::{UnfinishedWorkflow, WorkflowKind, WorkflowRecord};
 use crate::message::{Message, msg};
 
-/// What the user reads about an unfinished workflow.
+/// The status line and the hint of an unfinished workflow.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unfinished {
     /// Names the workflow and its stage.

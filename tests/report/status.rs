@@ -355,10 +355,10 @@ fn an_etcd_outage_or_silent_hosts_give_no_harmful_advice() {
             .any(|finding| finding.remedy.english().contains("Do not restart Patroni: PostgreSQL would stop"))
     );
     assert!(!no_etcd.iter().any(|finding| finding.text.english().contains("Patroni is not responding on any node")));
-    let nobody = look(&healthy(), &[LEADER, SYNC, ASYNC]);
+    let unknown = look(&healthy(), &[LEADER, SYNC, ASYNC]);
     assert!(
-        nobody.can_lose.is_none() && !prometheus(&nobody, 0).contains("failure_tolerance_nodes{"),
-        "nobody could tell"
+        unknown.can_lose.is_none() && !prometheus(&unknown, 0).contains("failure_tolerance_nodes{"),
+        "an unknown value must have no sample"
     );
 }
 

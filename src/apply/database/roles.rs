@@ -21,7 +21,7 @@ use crate::observe::Observation;
 use crate::plan::{PendingPatch, applied};
 use crate::protocol::{Password, PostgresqlOperation, Response};
 
-/// It includes a replica's wait for the replay.
+/// The time limit for terminating sessions, including a replica's wait for the replay.
 const TERMINATION_LIMIT: Duration = Duration::from_mins(2);
 
 /// Creates or updates the plan's roles and databases on the leader. The statements are idempotent.
@@ -131,7 +131,7 @@ pub(crate) async fn disable_removed_roles(run: &Run<'_>) -> Result<(), ApplyErro
         .collect()
 }
 
-/// Terminates the sessions that the plan's roles and databases have shut out. PostgreSQL checks `CONNECT` only at login.
+/// Terminates the sessions that have lost `CONNECT` through the plan. PostgreSQL checks that privilege only at login.
 pub(crate) async fn terminate_shut_out_sessions(run: &Run<'_>) -> Result<(), ApplyError> {
     let (cluster, changed) = (run.context.cluster, &run.observation.plan.roles);
     if changed.is_empty() || cluster.postgresql.databases.iter().all(|database| database.connect.is_none()) {

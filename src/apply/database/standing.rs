@@ -78,8 +78,8 @@ pub(crate) async fn set_after_draining(run: &Run<'_>, node: &NodeName, standing:
     set(run, node, standing).await
 }
 
-/// Runs `promote` after it has lifted the node's restriction, if there is one. If the node has won the election by itself meanwhile,
-/// `await_writes` decides the result.
+/// Lifts the restriction of a node, if it has one, and runs `promote`. If that fails because Patroni has already promoted the node
+/// automatically, `await_writes` decides the result.
 pub(super) async fn promote_with_full_duty(
     run: &Run<'_>,
     node: &NodeName,

@@ -1,4 +1,4 @@
-//! How PgBouncer keeps its clients connected during a planned stop of PostgreSQL, and what they notice. `design/pooler.md` has the steps.
+//! How PgBouncer keeps its clients connected during a planned stop of PostgreSQL, and the effects on them. `design/pooler.md` has the steps.
 
 use std::time::Duration;
 

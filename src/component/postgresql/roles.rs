@@ -163,7 +163,7 @@ pub fn terminate_sql(roles: &BTreeSet<String>, unreplayed: Option<&str>) -> Stri
     let names = array(roles.iter().map(String::as_str));
     let terminate = sql::terminate(&format!("usename = ANY ({names})"));
     let can_log_in = format!("EXISTS (SELECT FROM pg_roles WHERE rolname = ANY ({names}) AND rolcanlogin)");
-    // One of the sessions may be what delays the replay, so they are also terminated before the wait.
+    // One of the sessions may delay the replay, so they are also terminated before the wait.
     let again = unreplayed.map_or_default(|error| {
         let check =
             format!("BEGIN IF {can_log_in} THEN RAISE EXCEPTION USING MESSAGE = {}; END IF; END", literal(error));
