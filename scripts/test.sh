@@ -14,17 +14,19 @@ install() { scripts/labs.sh "$@" && $stage install scripts/run-tests.sh lab shar
 if (($# == 0)); then
     build
     scripts/compiled.sh keep
-    # These stages use the CPU time that the labs leave. Their output is printed at the end.
+    # These stages run beside the installation, which leaves a core idle. Their output is printed afterwards.
     log=$(mktemp)
     { $stage lint scripts/lint.sh && $stage unit scripts/unit.sh; } >"$log" 2>&1 &
     code=0
     # The installation is one of these tests, so no base of an earlier run is used.
-    install --bases && $stage lab scripts/run-tests.sh lab shards::basic:: || code=$?
-    # The labs of failed tests are kept for inspection.
-    ((code)) || scripts/labs.sh
+    install --bases || code=$?
     wait "$!" || code=$?
     cat "$log"
     rm "$log"
+    # Two labs need both cores. Beside the other stages, their daemons would miss their timeouts.
+    ((code)) || $stage lab scripts/run-tests.sh lab shards::basic:: || code=$?
+    # The labs of failed tests are kept for inspection.
+    ((code)) || scripts/labs.sh
     exit "$code"
 fi
 
