@@ -100,6 +100,10 @@ pub(super) fn stale_promotion_time(stage: &mut Stage) {
     let leader = TOKYO.leader(stage);
     stage.root(leader, "date -d '1 hour ago' +%s | runuser -u postgres -- tee /mnt/shared/quorate-lab-promoted");
     TOKYO.run(stage, &["backup", "now"]).exits(0);
+    let read = |file: &str| stage.root(leader, &format!("cat /mnt/shared/{file}"));
+    let mark: Value = serde_json::from_str(&read("archive/lab/*/quorate-site-mark")).expect("JSON");
+    assert_eq!(mark["promoted_at"], 0, "{mark}");
+    assert_eq!(mark["supersedes"]["promoted"], read("quorate-lab-promoted"), "{mark}");
 }
 
 /// The promoted site continues as an ordinary cluster.
