@@ -135,8 +135,11 @@ impl<'a> PlanInputs<'a> {
         action
             .risks
             .extend(self.leader_database().map_or_default(|leader| postgresql::shut_out_roles(self.cluster, leader)));
-        if action.risks.iter().any(|risk| matches!(risk, Sensitive::Connect { .. })) {
-            action.impact = Impact::RestartReplica;
+        if action.risks.iter().any(|risk| matches!(risk, Sensitive::Connect { .. }))
+            || self.leader_database().is_some_and(|leader| postgresql::revokes_access(self.cluster, leader, roles))
+        {
+            action = Action { impact: Impact::RestartReplica, ..action }
+                .effect(msg!("the sessions of roles that lose CONNECT on a database are terminated"));
         }
         for key in roles {
             let Some((Object::Database(name), leader)) = Object::from_key(key).zip(self.leader_database()) else {

@@ -266,6 +266,23 @@ fn changes_of_who_may_connect_need_approval() {
 }
 
 #[test]
+fn a_role_that_leaves_connect_raises_the_impact() {
+    let shop = |connect: &str| {
+        format!("postgresql: {{roles: [app, report], databases: [{{name: shop, owner: app, connect: [{connect}]}}]}}")
+    };
+    let update = |from: &str, to: &str, admitted: &[&str]| {
+        let mut look = changing(&shop(from), &shop(to));
+        let leader = look.cluster_state.databases.get_mut(&name(LEADER)).unwrap();
+        leader.restricted.insert("shop".to_owned(), admitted.iter().map(ToString::to_string).collect());
+        look.plan().actions.into_iter().find(|action| action.verb() == quorate::plan::Verb::Sql).unwrap()
+    };
+    let revokes = update("report", "", &["app", "report"]);
+    assert_eq!(revokes.impact, quorate::plan::Impact::RestartReplica);
+    assert!(revokes.effect.english().ends_with("are terminated"), "{}", revokes.effect.english());
+    assert_eq!(update("", "report", &["app"]).impact, quorate::plan::Impact::None);
+}
+
+#[test]
 fn a_former_owner_or_member_is_named_as_locked_out() {
     let inventory = |member_of: &str, owner: &str| {
         let roles = format!("[app, readers, {{name: report, member_of: [{member_of}]}}]");

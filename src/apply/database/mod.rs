@@ -18,3 +18,4 @@ pub(crate) mod sql;
 pub(crate) mod standing;
 pub(crate) mod switchover;
 mod synchronous;
+mod termination;

@@ -1,18 +1,15 @@
 //! Creates and updates roles and databases on the leader.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::sql;
+use super::{sql, termination};
 use crate::apply::error::ApplyError;
 use crate::apply::run::Run;
-use crate::apply::wait::{health, state};
+use crate::apply::wait::health;
 use crate::apply::{call, record};
-use crate::cluster::{
-    NodeName, NodeRole, POOLER_ROLE, REPLICATION_ROLE, REWIND_ROLE, Secret, SecretName, UNKNOWN_PASSWORD,
-};
+use crate::cluster::{NodeRole, POOLER_ROLE, REPLICATION_ROLE, REWIND_ROLE, Secret, SecretName, UNKNOWN_PASSWORD};
 use crate::component::postgresql::{self, Object};
 use crate::component::{Content, Inputs, Sensitive, routing};
 use crate::host::Host;
@@ -20,9 +17,6 @@ use crate::message::{Message, ToMessage, msg};
 use crate::observe::Observation;
 use crate::plan::{PendingPatch, applied};
 use crate::protocol::{Password, PostgresqlOperation, Response};
-
-/// The time limit for terminating sessions, including a replica's wait for the replay.
-const TERMINATION_LIMIT: Duration = Duration::from_mins(2);
 
 /// Creates or updates the plan's roles and databases on the leader. The statements are idempotent.
 pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
@@ -110,25 +104,15 @@ pub(crate) async fn disable_removed_roles(run: &Run<'_>) -> Result<(), ApplyErro
         return Ok(());
     }
     let title = msg!("terminating the sessions of the removed roles");
-    let (planned, state) = (&run.observation.cluster_state, state::query(run).await);
-    let unreplayed = if planned.is_standby {
-        msg!("a removed role can still log in; apply the active site first, and wait until this site has replayed that")
-    } else {
-        msg!("a removed role can still log in; run `quorate apply` again when this server has replayed the change")
-    };
-    // A server that does not run has no sessions. This run may have started some.
-    let runs = |name: &NodeName| planned.databases.contains_key(name) || state.is_well(name);
-    let terminate = async |host: &Host| {
-        // A delayed or broken replica serves no clients, and must not fail the run that repairs it.
-        let serves = state.leader.as_ref() == Some(&host.name) || state.streaming.contains(&host.name);
-        let script = postgresql::terminate_sql(&roles, serves.then(|| unreplayed.english()));
-        let call = sql::execute(run, &host.name, title.clone(), &script)?;
-        call::perform(run.events, host, call.timeout(TERMINATION_LIMIT)).await
-    };
-    join_all(run.hosts_with(NodeRole::Database).filter(|host| runs(&host.name)).map(terminate))
-        .await
-        .into_iter()
-        .collect()
+    if run.observation.cluster_state.is_standby {
+        let leader = health::current_leader(run).await?;
+        let error = msg!(
+            "a removed role can still log in; apply the active site first, and wait until this site has replayed that"
+        );
+        let check = sql::execute(run, &leader, title.clone(), &postgresql::assert_locked_sql(&roles, error.english()))?;
+        call::perform(run.events, run.host(&leader)?, check).await?;
+    }
+    termination::on_all_servers(run, &title, &postgresql::terminate_sql(&roles)).await
 }
 
 /// Terminates the sessions that have lost `CONNECT` through the plan. PostgreSQL checks that privilege only at login.
@@ -138,25 +122,7 @@ pub(crate) async fn terminate_shut_out_sessions(run: &Run<'_>) -> Result<(), App
         return Ok(());
     }
     let title = msg!("terminating the sessions that `connect` no longer admits");
-    let leader = health::current_leader(run).await?;
-    let query = sql::execute(run, &leader, title.clone(), "SELECT pg_catalog.pg_current_wal_lsn();\n")?;
-    let position = match call::send(run.host(&leader)?, &query).await? {
-        Response::Rows(position) => position,
-        other => return Err(call::unreadable(&title, &format!("{other:?}"))),
-    };
-    let state = state::query(run).await;
-    let terminate = async |host: &Host| {
-        let replayed = state.streaming.contains(&host.name).then(|| position.trim());
-        let call = sql::execute(
-            run,
-            &host.name,
-            title.clone(),
-            &postgresql::terminate_shut_out_sql(cluster, changed, replayed),
-        )?;
-        call::perform(run.events, host, call.timeout(TERMINATION_LIMIT)).await
-    };
-    let running = run.hosts_with(NodeRole::Database).filter(|host| state.is_well(&host.name));
-    join_all(running.map(terminate)).await.into_iter().collect()
+    termination::on_all_servers(run, &title, &postgresql::terminate_shut_out_sql(cluster, changed)).await
 }
 
 /// Takes the access to the password verifiers away from PgBouncer's role, if the inventory no longer has PgBouncer.

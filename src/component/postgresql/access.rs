@@ -89,8 +89,7 @@ fn by_name(cluster: &Cluster) -> BTreeMap<&str, &Role> {
 }
 
 /// Returns the SQL that terminates the sessions which a change of these roles and databases has left without the CONNECT privilege.
-/// A replica first waits until it has replayed the position `replayed`, if there is one.
-pub fn terminate_shut_out_sql(cluster: &Cluster, changed: &BTreeSet<String>, replayed: Option<&str>) -> String {
+pub fn terminate_shut_out_sql(cluster: &Cluster, changed: &BTreeSet<String>) -> String {
     let restricted = cluster.postgresql.databases.iter().filter(|database| database.connect.is_some());
     let objects = || changed.iter().filter_map(|key| Object::from_key(key));
     let roles = objects().filter_map(|object| if let Object::Role(name) = object { Some(name) } else { None });
@@ -101,13 +100,22 @@ pub fn terminate_shut_out_sql(cluster: &Cluster, changed: &BTreeSet<String>, rep
         array(objects().filter_map(Object::database)),
         array(roles),
     );
-    let wait = replayed.map_or_default(|position| {
-        sql::wait_while(&format!("pg_is_in_recovery() AND pg_last_wal_replay_lsn() < {}", literal(position)))
-    });
-    format!(
-        "SET standard_conforming_strings = on;\nSET search_path = pg_catalog;\n{wait}{}",
-        sql::terminate(&condition)
-    )
+    sql::terminate(&condition)
+}
+
+/// Returns whether a change of these roles and databases can take the access to a restricted database from a role of the inventory.
+pub fn revokes_access(cluster: &Cluster, leader: &Database, changed: &BTreeSet<String>) -> bool {
+    let roles = by_name(cluster);
+    let is_changed = |object: Object<'_>| changed.contains(&object.key());
+    cluster.postgresql.databases.iter().filter(|database| database.connect.is_some()).any(|database| {
+        let (name, is_admitted) = (database.name.as_str(), admits(cluster, database));
+        let mut losing = leader.restricted.get(name).into_iter().flatten().filter(|role| !is_admitted(role));
+        losing.any(|role| {
+            roles.contains_key(role.as_str())
+                && (is_changed(Object::Database(name))
+                    || with_groups(role, &roles).into_iter().map(Object::Role).any(is_changed))
+        })
+    })
 }
 
 /// Returns each database that `connect` is about to restrict, with the roles that lose access to it.

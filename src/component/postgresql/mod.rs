@@ -28,7 +28,7 @@ mod tablespaces;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-pub use access::{admits, shut_out_roles, terminate_shut_out_sql, with_members};
+pub use access::{admits, revokes_access, shut_out_roles, terminate_shut_out_sql, with_members};
 pub use assumed::assumed_server;
 pub use deviation::{Deviation, deviations, login_rules, wrong_roles};
 pub use extensions::{INSTALL as INSTALL_EXTENSION, lost_after_installation, lost_by_copy, lost_by_promotion};
@@ -38,13 +38,14 @@ pub use logins::{compare_passwords, explain_symptoms, failures as login_failures
 pub use managed::{ExtensionUse, ManagedExtension, managed_extensions, retain_parameters, retained_extensions};
 pub use object::Object;
 pub use rehearsal::{Changes, rehearsal};
-pub use roles::{PROBE_TABLE, is_own_role, lock_sql, roles, roles_sql, terminate_sql};
+pub use roles::{PROBE_TABLE, assert_locked_sql, is_own_role, lock_sql, roles, roles_sql, terminate_sql};
 pub use rules::ORDERED;
 pub use sessions::SESSION_LIMITS;
 pub use shown::{KEY_PAIR, certificates, foreign_certificate, users_key_pair};
 pub use slots::undeclared::undeclared_slots;
 pub use slots::{copy_to_mirror_sql, lagging_slots, local_slots, sets_awaited_standbys, unprotected_slots};
 pub use source::{source_hba, source_sql, standby_roles};
+pub use sql::{POSITION_SQL, unreplayed_sql};
 pub use tablespaces::pending_tablespaces;
 
 use defaults::{Sizing, derived};

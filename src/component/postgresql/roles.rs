@@ -157,19 +157,20 @@ pub fn lock_sql(roles: &BTreeSet<String>) -> String {
     )
 }
 
-/// Returns the SQL that terminates the sessions of these roles on any server. With `unreplayed`, it also gives a replica a minute to
-/// replay [`lock_sql`], and fails with that error if the clients could still reconnect.
-pub fn terminate_sql(roles: &BTreeSet<String>, unreplayed: Option<&str>) -> String {
-    let names = array(roles.iter().map(String::as_str));
-    let terminate = sql::terminate(&format!("usename = ANY ({names})"));
-    let can_log_in = format!("EXISTS (SELECT FROM pg_roles WHERE rolname = ANY ({names}) AND rolcanlogin)");
-    // One of the sessions may delay the replay, so they are also terminated before the wait.
-    let again = unreplayed.map_or_default(|error| {
-        let check =
-            format!("BEGIN IF {can_log_in} THEN RAISE EXCEPTION USING MESSAGE = {}; END IF; END", literal(error));
-        format!("{}{terminate}DO {};\n", sql::wait_while(&can_log_in), literal(&check))
-    });
-    format!("SET standard_conforming_strings = on;\nSET search_path = pg_catalog;\n{terminate}{again}")
+/// Returns the SQL that fails with `error` if one of these roles can log in.
+pub fn assert_locked_sql(roles: &BTreeSet<String>, error: &str) -> String {
+    let check = format!(
+        "BEGIN IF EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = ANY ({}) AND rolcanlogin) THEN \
+         RAISE EXCEPTION USING MESSAGE = {}; END IF; END",
+        array(roles.iter().map(String::as_str)),
+        literal(error)
+    );
+    format!("SET standard_conforming_strings = on;\nDO {};\n", literal(&check))
+}
+
+/// Returns the SQL that terminates the sessions of these roles on any server.
+pub fn terminate_sql(roles: &BTreeSet<String>) -> String {
+    sql::terminate(&format!("usename = ANY ({})", array(roles.iter().map(String::as_str))))
 }
 
 /// Recreates the roles that Patroni created at bootstrap, and restores their privileges.

@@ -37,19 +37,24 @@ pub(super) fn pasted_identifier(name: &str) -> String {
     format!("U&\"{escaped}\"")
 }
 
-/// Returns the statement that terminates the sessions of clients which meet a condition on `pg_stat_activity`.
+/// Returns a script that terminates the sessions of clients which meet a condition on `pg_stat_activity`. It prints nothing.
 pub(super) fn terminate(condition: &str) -> String {
     format!(
-        "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity\n\
-         WHERE backend_type IN ('client backend', 'walsender') AND {condition};\n"
+        "SET standard_conforming_strings = on;\nSET search_path = pg_catalog;\n\
+         SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity\n\
+         WHERE backend_type IN ('client backend', 'walsender') AND {condition}\n\\gset\n"
     )
 }
 
-/// Returns a psql script that waits while a condition holds, for at most a minute. Each attempt has a new snapshot.
-pub(super) fn wait_while(condition: &str) -> String {
+/// Prints the end of the WAL that the leader has applied. The leader of a standby site is in recovery.
+pub const POSITION_SQL: &str = "SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn() \
+    ELSE pg_catalog.pg_current_wal_lsn() END;\n";
+
+/// Returns a query that prints the replay position of a replica if it is before `position`.
+pub fn unreplayed_sql(position: &str) -> String {
     format!(
-        "SELECT {} FROM generate_series(1, 600)\n\\gexec\n",
-        literal(&format!("SELECT pg_sleep(0.1) WHERE {condition}"))
+        "SELECT lsn FROM pg_catalog.pg_last_wal_replay_lsn() lsn WHERE pg_catalog.pg_is_in_recovery() AND lsn < {};\n",
+        literal(position)
     )
 }
 
