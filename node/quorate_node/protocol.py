@@ -952,6 +952,7 @@ class LostSlot(TypedDict):
 
 class _MeasureClientOptional(TypedDict, total=False):
     pooled_port: int
+    direct: tuple[list[str], int]
 
 
 class MeasureClient(_MeasureClientOptional):
@@ -1256,6 +1257,7 @@ class SiteQuery(TypedDict):
 class _ProbeRequestOptional(TypedDict, total=False):
     poolers: list[PoolerQuery]
     pooled_write_test: WriteTest
+    direct_write_test: WriteTest
     programs: ProgramsQuery
     logins: LoginsQuery
     set_aside: SetAsideQuery
@@ -1470,6 +1472,8 @@ SampledMember = Literal[
 class _SamplesOptional(TypedDict, total=False):
     pooled_writes: list[tuple[int, int]]
     pooled_errors: list[int]
+    direct_writes: list[tuple[int, int]]
+    direct_errors: list[int]
 
 
 class Samples(_SamplesOptional):
@@ -1523,6 +1527,7 @@ HealthQuery = Literal[
     "units",
     "sql",
     "pooled_sql",
+    "direct_sql",
     "repository",
     "file_systems",
     "sessions",
@@ -2166,6 +2171,7 @@ class ServerSessions(TypedDict):
 
 class _VrrpOptional(TypedDict, total=False):
     lacks_leader: bool
+    leader_check_error: Optional[str]
     disabled_scripts: list[str]
 
 

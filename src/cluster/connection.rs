@@ -4,7 +4,7 @@ use std::net::Ipv6Addr;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{Cluster, ObjectName, Secret};
+use super::{Cluster, Node, ObjectName, Secret};
 
 /// The characters that are percent-encoded in a name. A space must not become `+`, which libpq does not decode.
 const IN_NAME: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
@@ -16,6 +16,9 @@ const CONNECT_TIMEOUT: &str = "5";
 /// The TCP keepalives of libpq. pgx would send these keys to the server, which rejects them.
 const KEEPALIVES: [(&str, &str); 3] =
     [("keepalives_idle", "5"), ("keepalives_interval", "2"), ("keepalives_count", "3")];
+
+/// Makes libpq and pgx skip the replicas. The value `primary` would need libpq 14.
+const PRIMARY_ONLY: (&str, &str) = ("target_session_attrs", "read-write");
 
 /// The time that pgjdbc waits for a response, in seconds. It has no settings for the keepalive intervals.
 pub const JDBC_SOCKET_TIMEOUT: &str = "10";
@@ -65,12 +68,20 @@ pub struct ClientSettings {
     pub password: Option<Secret>,
     /// The encryption.
     pub tls: ClientTls,
+    /// Whether the driver must skip the hosts that are not the primary.
+    pub finds_primary: bool,
 }
 
 impl Cluster {
     /// Returns the hosts for a connection string. It prefers the VIP's DNS name, because libpq 14 cannot verify an address.
     pub fn client_hosts(&self) -> Vec<String> {
-        self.vip().and_then(|vip| vip.name.clone()).map_or_else(|| self.entry_hosts(), |name| vec![name])
+        self.proxy_vip().and_then(|vip| vip.name.clone()).map_or_else(|| self.entry_hosts(), |name| vec![name])
+    }
+
+    /// Returns the same for a connection without a proxy.
+    pub fn direct_hosts(&self) -> Vec<String> {
+        let vip = self.leader_vip().map(|vip| vip.name.clone().unwrap_or_else(|| vip.address.to_string()));
+        self.listed_servers().map(Node::host).chain(vip).collect()
     }
 }
 
@@ -94,6 +105,7 @@ impl ClientSettings {
             encoded(self.database.as_str())
         };
         parameters.extend(self.tls_parameters());
+        parameters.extend(self.finds_primary.then_some(PRIMARY_ONLY));
         parameters.push(("connect_timeout", CONNECT_TIMEOUT));
         let login = std::iter::once(self.user.as_str()).chain(self.password.as_ref().map(Secret::expose));
         let login = login.map(encoded).collect::<Vec<_>>().join(":");
@@ -104,6 +116,7 @@ impl ClientSettings {
     pub fn jdbc(&self) -> String {
         let mut parameters = self.login_parameters();
         parameters.extend(self.tls_parameters());
+        parameters.extend(self.finds_primary.then_some(("targetServerType", "primary")));
         parameters.extend([("connectTimeout", CONNECT_TIMEOUT), ("socketTimeout", JDBC_SOCKET_TIMEOUT)]);
         // pgjdbc compares the host with the certificate as text, and Java writes IPv6 addresses without `::`.
         let authority = self.authority(|address| address.segments().map(|segment| format!("{segment:x}")).join(":"));
@@ -117,6 +130,7 @@ impl ClientSettings {
             vec![("host", hosts.as_str()), ("port", port.as_str()), ("dbname", self.database.as_str())];
         parameters.extend(self.login_parameters());
         parameters.extend(self.tls_parameters());
+        parameters.extend(self.finds_primary.then_some(PRIMARY_ONLY));
         parameters.push(("connect_timeout", CONNECT_TIMEOUT));
         parameters.extend(KEEPALIVES);
         parameters.iter().map(|(key, value)| format!("{key}={}", quoted(value))).collect::<Vec<_>>().join(" ")

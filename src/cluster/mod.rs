@@ -69,7 +69,7 @@ pub use locale::{Encoding, Locale, LocaleName, LocaleProvider};
 pub use migration::{MIGRATION_SLOT, Migration};
 pub use monitoring::{EXPORTER_ROLE, Monitoring};
 pub use name::{ClusterName, Identifier, Interface, InvalidName, Namespace, NodeName, ObjectName};
-pub use network::{Firewall, FirewallMode, Renewal, SERVER_CERTIFICATE, Tls, TlsOrigin, Vip};
+pub use network::{Firewall, FirewallMode, Follows, Renewal, SERVER_CERTIFICATE, Tls, TlsOrigin, Vip};
 pub use pooler::{POOLER_AUTH_DATABASE, POOLER_ROLE, Pgbouncer, PoolMode, PooledDatabase, Pooler};
 pub use postgresql::{
     COMMAND_PARAMETERS, Database, MAX_REPLICATION_SLOTS, PROBE_ROLE, PackageSource, ParameterValue, Postgresql,

@@ -33,6 +33,19 @@ pub struct Vip {
     pub prefix: Option<u8>,
     /// The interface on every node; by default the one that routes to it.
     pub interface: Option<Interface>,
+    /// The node that holds it.
+    pub follows: Follows,
+}
+
+words! {
+    /// The node to which keepalived assigns the VIP.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum Follows {
+        /// Any node with a working HAProxy.
+        Proxy = "proxy",
+        /// The leader, so that clients can use PostgreSQL's own port.
+        Leader = "leader",
+    }
 }
 
 words! {

@@ -34,6 +34,8 @@ pub struct Postgresql {
     pub encoding: Option<Encoding>,
     /// The locale provider as written.
     pub locale_provider: Option<LocaleProvider>,
+    /// The addresses and networks whose clients connect to PostgreSQL without a proxy.
+    pub direct_from: Vec<String>,
     /// Roles to create.
     pub roles: Vec<Role>,
     /// Roles that keep their login when they leave `roles`.

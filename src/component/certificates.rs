@@ -174,17 +174,20 @@ fn entry(cluster: &Cluster) -> (Vec<&str>, Vec<IpAddr>) {
 }
 
 fn own_entry(cluster: &Cluster) -> (Vec<&str>, Vec<IpAddr>) {
-    match &cluster.entry {
+    let (mut names, mut addresses) = match &cluster.entry {
         EntryAddress::Vip(vip) => (vip.name.as_deref().into_iter().collect(), vec![vip.address]),
         EntryAddress::Balancer(host) => match host.parse() {
             Ok(address) => (Vec::new(), vec![address]),
             Err(_) => (vec![host.as_str()], Vec::new()),
         },
-        EntryAddress::Proxies => (
-            cluster.proxies().filter_map(|node| node.dns_name.as_deref()).collect(),
-            cluster.proxies().map(|node| node.address).collect(),
-        ),
+        EntryAddress::Proxies => (Vec::new(), Vec::new()),
+    };
+    let lists_proxies = cluster.entry == EntryAddress::Proxies || cluster.leader_vip().is_some();
+    for node in cluster.proxies().filter(|_| lists_proxies).chain(cluster.listed_servers()) {
+        add_missing(&mut names, node.dns_name.as_deref());
+        add_missing(&mut addresses, Some(node.address));
     }
+    (names, addresses)
 }
 
 /// Appends an item unless the list already has it.

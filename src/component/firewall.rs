@@ -41,6 +41,10 @@ pub(super) struct Openings<'a> {
     pub(super) ports: Vec<u16>,
     /// The ports of HAProxy and PgBouncer on this node, including the health endpoint.
     pub(super) client_ports: Vec<u16>,
+    /// `postgresql.direct_from`, if this node runs PostgreSQL.
+    pub(super) direct_from: &'a [String],
+    /// The port that those clients connect to.
+    pub(super) postgresql_port: u16,
     /// Whether this node receives VRRP advertisements.
     pub(super) vrrp: bool,
     /// `monitoring.allow_from`.
@@ -74,6 +78,8 @@ impl<'a> Openings<'a> {
             allow_from: &cluster.firewall.allow_from,
             ports,
             client_ports,
+            direct_from: if node.runs(ComponentName::Postgresql) { &cluster.postgresql.direct_from } else { &[] },
+            postgresql_port: cluster.postgresql.port,
             vrrp,
             monitors: &cluster.monitoring.allow_from,
             metrics_ports,
@@ -81,8 +87,12 @@ impl<'a> Openings<'a> {
         }
     }
 
-    /// Checks that the rules rendered from the template `name` admit the monitoring servers. An outdated custom template does not.
-    pub(super) fn check_monitors(&self, name: &'static str, rules: &str) -> Result<(), TemplateError> {
+    /// Checks that the rules rendered from the template `name` admit the direct clients and the monitoring servers. An outdated
+    /// custom template does not.
+    pub(super) fn check_sources(&self, name: &'static str, rules: &str) -> Result<(), TemplateError> {
+        if !self.direct_from.iter().all(|network| rules.contains(network)) {
+            return Err(TemplateError::Ignores { name, key: "postgresql.direct_from", variable: "direct_from" });
+        }
         let ports = self.metrics_ports.iter().map(ToString::to_string);
         if self.monitors.iter().cloned().chain(ports).all(|word| rules.contains(&word)) {
             return Ok(());

@@ -28,6 +28,8 @@ pub fn changes(path: &str, live: &str, wanted: &str) -> BTreeMap<String, [Vec<St
                 format!("second {key}")
             } else if without_loopback(&live, &wanted) {
                 format!("{key} loopback")
+            } else if let Some(scope) = listening_scope(&live, &wanted) {
+                format!("{key} {scope}")
             } else if same_port(&live, &wanted) {
                 // No key below `bind`: that row is about another port.
                 format!("{key}-options")
@@ -87,6 +89,21 @@ fn same_authority(live: &[String], wanted: &[String]) -> bool {
 fn without_loopback(live: &[String], wanted: &[String]) -> bool {
     let rest = |values: &[String]| values.iter().map(|value| value.replacen("127.0.0.1,", "", 1)).collect::<Vec<_>>();
     rest(live) == rest(wanted)
+}
+
+/// Returns the new scope of a listening address that keeps its port, and changes to or from the wildcard address.
+fn listening_scope(live: &[String], wanted: &[String]) -> Option<&'static str> {
+    let address = |values: &[String]| match values {
+        [text] => text.trim_matches('"').replacen("127.0.0.1,", "", 1).parse::<SocketAddr>().ok(),
+        _ => None,
+    };
+    let (live, wanted) = (address(live)?, address(wanted)?);
+    let is_everywhere = wanted.ip().is_unspecified();
+    (live.port() == wanted.port() && live.ip().is_unspecified() != is_everywhere).then_some(if is_everywhere {
+        "everywhere"
+    } else {
+        "own-address"
+    })
 }
 
 /// Returns whether a line of HAProxy still listens at the same address and port, with other options.

@@ -18,7 +18,7 @@ pub fn measure_sources(cluster: &Cluster, node: &Node, python: String, row_id: i
         }),
         patroni_url: has_database.then(|| cluster.url(Endpoint::Patroni, node)),
         haproxy_socket: node.has_role(NodeRole::Proxy).then(|| haproxy::SOCKET.to_owned()),
-        vip: cluster.vip_of(node).map(|vip| vip.address),
+        vip: cluster.proxy_vip().and(cluster.vip_of(node)).map(|vip| vip.address),
     }
 }
 
@@ -35,6 +35,7 @@ pub fn measure_client(cluster: &Cluster, secrets: &Secrets, first_id: i64) -> Re
         primary_port: cluster.port(Endpoint::Primary),
         replica_port: (cluster.haproxy.replica_fallback || offered > 1).then(|| cluster.port(Endpoint::Replicas)),
         pooled_port: cluster.has_pooler().then(|| cluster.port(Endpoint::PooledPrimary)),
+        direct: cluster.has_direct_clients().then(|| (cluster.direct_addresses(), cluster.port(Endpoint::Postgresql))),
         user: PROBE_ROLE.to_owned(),
         password: password.into(),
         certificate: cluster.own_roles_show_certificates().then(|| patroni::CLIENT_CERTIFICATE.to_owned()),

@@ -29,17 +29,7 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
     let storage = if has_database { cluster.postgresql.storage_directories() } else { Vec::new() };
     let checks_certificates = is_full && asked.network && cluster.tls != Tls::Off;
     let checks_repository = has_database && asked.database != OfDatabase::Nothing && !asked.only_plan;
-    let token = asked.token.filter(|_| has_database);
-    let write_test = token.zip(secrets.get(&SecretName::Probe)).map(|(token, password)| WriteTest {
-        hosts: cluster.entry_addresses(),
-        primary_port: cluster.port(Endpoint::Primary),
-        replica_port: cluster.port(Endpoint::Replicas),
-        routes: cluster.named_routes().map(|(name, route)| (name.to_owned(), route.port)).collect(),
-        user: PROBE_ROLE.to_owned(),
-        password: password.into(),
-        certificate: cluster.own_roles_show_certificates().then(|| patroni::CLIENT_CERTIFICATE.to_owned()),
-        token: token.to_owned(),
-    });
+    let write_test = asked.token.filter(|_| has_database).and_then(|token| write_test(cluster, secrets, token));
     let pooler = |pooler: Pooler| PoolerQuery {
         service: pooler.component().to_string(),
         login_user: (asked.login || (is_full && !asked.only_plan)).then(|| PROBE_ROLE.to_owned()),
@@ -91,7 +81,7 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
             if asked.network && is_cheap { RepositoryCheck::Always } else { RepositoryCheck::IfSuspect }
         }),
         network: asked.network.then(|| NetworkTests {
-            vip_port: cluster.vip_of(node).map(|_| cluster.port(Endpoint::Primary)),
+            vip_port: cluster.vip_of(node).map(|_| cluster.vip_port()),
             etcd_peers: peers.map(|other| cluster.address(Endpoint::EtcdPeer, other)).collect(),
             firewall_rules: cluster
                 .firewall
@@ -122,8 +112,27 @@ pub fn probe_request(cluster: &Cluster, node: &Node, secrets: &Secrets, asked: A
             certificate: None,
             ..test
         }),
+        direct_write_test: write_test.clone().filter(|_| cluster.has_direct_clients()).map(|test| WriteTest {
+            hosts: cluster.direct_addresses(),
+            primary_port: cluster.port(Endpoint::Postgresql),
+            ..test
+        }),
         write_test,
     }
+}
+
+/// Returns the test write through HAProxy.
+fn write_test(cluster: &Cluster, secrets: &Secrets, token: &str) -> Option<WriteTest> {
+    Some(WriteTest {
+        hosts: cluster.entry_addresses(),
+        primary_port: cluster.port(Endpoint::Primary),
+        replica_port: cluster.port(Endpoint::Replicas),
+        routes: cluster.named_routes().map(|(name, route)| (name.to_owned(), route.port)).collect(),
+        user: PROBE_ROLE.to_owned(),
+        password: secrets.get(&SecretName::Probe)?.into(),
+        certificate: cluster.own_roles_show_certificates().then(|| patroni::CLIENT_CERTIFICATE.to_owned()),
+        token: token.to_owned(),
+    })
 }
 
 /// Returns whether a voter is sent Patroni's etcd password to test it. Database nodes already store that password. Other voters get

@@ -52,6 +52,8 @@ pub struct ClusterState {
     pub voters: Voters,
     /// Who holds the VIP, if exactly one says so.
     pub vip_holder: Option<NodeName>,
+    /// The nodes whose keepalived does not run, if the VIP follows the leader. Their promotion would leave it without a holder.
+    pub cannot_take_vip: BTreeSet<NodeName>,
     /// The pools of the PgBouncer for the leader, on each proxy where it has responded.
     pub pools: BTreeMap<NodeName, super::Pools>,
     /// The servers of the ports for reads, once for each proxy and for its old workers.

@@ -122,7 +122,10 @@ pub struct Measurement {
     pub read_outage_ms: Option<u64>,
     /// The effect on a second client that writes through PgBouncer, if the cluster has it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub pooled: Option<PooledMeasurement>,
+    pub pooled: Option<WriterMeasurement>,
+    /// The effect on a client that writes without a proxy, if the cluster has such clients.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub direct: Option<WriterMeasurement>,
     /// The number of acknowledged rows.
     pub acknowledged_rows: u64,
     /// The number of acknowledged rows that the leader does not have after the drill.
@@ -135,9 +138,9 @@ pub struct Measurement {
     pub timeline: Timeline,
 }
 
-/// The effect of one fault on a client of PgBouncer. Its rows count towards those of the [`Measurement`].
+/// The effect of one fault on a pooled or a direct client. Its rows count towards those of the [`Measurement`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct PooledMeasurement {
+pub struct WriterMeasurement {
     /// The longest time between two acknowledged writes.
     pub write_outage_ms: u64,
     /// The number of writes and connection attempts that failed after the fault.
@@ -147,9 +150,9 @@ pub struct PooledMeasurement {
 }
 
 impl Measurement {
-    /// Returns the longer write outage of the direct client and the pooled one.
+    /// Returns the longest write outage of all clients.
     pub fn longest_write_outage_ms(&self) -> u64 {
-        self.write_outage_ms.max(self.pooled.as_ref().map_or(0, |pooled| pooled.write_outage_ms))
+        self.pooled.iter().chain(&self.direct).map(|writer| writer.write_outage_ms).fold(self.write_outage_ms, u64::max)
     }
 
     /// Returns whether no acknowledged row was lost, and there never were two writable nodes.

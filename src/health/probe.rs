@@ -158,6 +158,9 @@ pub struct Probe {
     /// The same through PgBouncer.
     #[serde(default)]
     pub pooled_sql: Option<QueryResult<Sql>>,
+    /// The write without a proxy.
+    #[serde(default)]
+    pub direct_sql: Option<QueryResult<Sql>>,
     /// The first fault of the backup repository, if the node checked it.
     #[serde(default)]
     pub repository: Option<QueryResult<Option<super::RepositoryFault>>>,

@@ -87,6 +87,9 @@ pub struct Vrrp {
     /// Whether that is the check of the route to the leader.
     #[serde(default)]
     pub lacks_leader: bool,
+    /// Why the check of a VIP that follows the leader gets no response from Patroni.
+    #[serde(default)]
+    pub leader_check_error: Option<String>,
     /// The scripts in `keepalived.conf` that the running process has dropped.
     #[serde(default)]
     pub disabled_scripts: Vec<String>,

@@ -140,6 +140,8 @@ codes! {
         phrase!("The other zones must keep a majority of the etcd voters, a proxy, and a node that can be the leader. This needs three zones; one of them may have only a witness. This is a warning.");
     ROUTE = 322, phrase!("invalid entry in `haproxy.routes`"),
         phrase!("Each route needs a name and a port of its own, and at least one node that can have the role in `to`. A delayed replica, or a node with the tag `noloadbalance`, serves no route.");
+    DIRECT = 323, phrase!("direct connections would not be safe"),
+        phrase!("Without a proxy, something else must disconnect the clients of a former leader whose Patroni hangs: a VIP with `follows: leader`, or `patroni.watchdog: required`. Such a VIP needs keepalived on every node that can become the leader, and on no node without PostgreSQL. A pg_hba.conf rule that restricts the clients of HAProxy must also cover the direct ones. A cluster with two sites has no direct connections.");
 
     LEASE = 401, phrase!("`ttl` is too short"),
         phrase!("Patroni renews the leader lock every `loop_wait` seconds, and may retry twice for `retry_timeout`. `ttl` must be at least `loop_wait` + 2 × `retry_timeout`. Otherwise, a slow response from etcd can trigger a failover.");

@@ -13,7 +13,7 @@ const SHARED: &str = "templates backup.{keep,archive_queue_max} monitoring.postg
 /// Each site has its own value. A whole section is listed only if it cannot affect the database or the repository.
 const OWN: &str = "format nodes vip balancer protect durability server_certificate firewall ssh timings etcd haproxy keepalived \
     site migrate artifacts monitoring.{allow_from,etcd_port,haproxy_port,haproxy_exporter,postgres_exporter_port} \
-    postgresql.{repository,data_dir,wal_dir,parameters,hba} \
+    postgresql.{repository,data_dir,wal_dir,parameters,hba,direct_from} \
     patroni.{install,version,namespace,maximum_lag_on_failover,copy_rate,failsafe_mode,synchronous_node_count,watchdog,unit} \
     pgbouncer.{mode,reset,primary_port,replica_port,pool_size,max_clients,query_wait_timeout,databases,unit} \
     backup.{read_only,at,host_key,processes,archive_processes,restore_processes,archive_wait,rehearse_every,replica_source,s3} \

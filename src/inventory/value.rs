@@ -138,7 +138,7 @@ single!(bool, i64, String, PathBuf, Repository, IpAddr, Version, Result<HbaRule,
 single!(Host, NodeRole, NoBackups, NoVip, ReplicaSource, S3Credentials, UriStyle);
 single!(crate::cluster::Readers);
 single!(ClusterName, Identifier, Interface, Namespace, NodeName, ObjectName);
-single!(crate::cluster::Encoding, crate::cluster::LocaleProvider, crate::cluster::PoolMode);
+single!(crate::cluster::Follows, crate::cluster::Encoding, crate::cluster::LocaleProvider, crate::cluster::PoolMode);
 single!(
     Arch,
     Daemon,

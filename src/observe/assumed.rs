@@ -57,7 +57,7 @@ impl<'a> AssumedCluster<'a> {
             msg!("new nodes are empty and pass the preflight checks"),
         ];
         all.extend(self.leader().map(|node| msg!("{node} is the leader", node = node.name)));
-        all.extend(self.cluster.vip_candidates().next().map(|node| msg!("{node} holds the VIP", node = node.name)));
+        all.extend(self.vip_holder().map(|node| msg!("{node} holds the VIP", node = node.name)));
         if let Some(site) = &self.cluster.site {
             all.push(msg!("{site} is the active site", site = site.name));
             all.push(msg!("the inventory of the other site does not change"));
@@ -117,6 +117,10 @@ impl<'a> AssumedCluster<'a> {
         self.cluster.database_nodes().find(|node| self.cluster.can_promote(node))
     }
 
+    fn vip_holder(&self) -> Option<&Node> {
+        if self.cluster.leader_vip().is_some() { self.leader() } else { self.cluster.vip_candidates().next() }
+    }
+
     /// Returns the nodes with a role that the new inventory would query for it.
     fn queried(&self, new: &Cluster, role: NodeRole) -> BTreeSet<NodeName> {
         let kept = new.with_role(role).filter(|node| self.has(node) && self.cluster.has_role(&node.name, role));
@@ -151,7 +155,7 @@ impl<'a> AssumedCluster<'a> {
             databases: old.database_nodes().filter(|node| members.contains(&node.name)).map(server).collect(),
             members,
             voters: self.voters(context)?,
-            vip_holder: old.vip_candidates().next().map(|node| node.name.clone()),
+            vip_holder: self.vip_holder().map(|node| node.name.clone()),
             is_standby: old.migrate.is_some() && new.migrate.is_some(),
             settings: Some(self.desired.dcs.clone()),
             timeline: Some(1),

@@ -127,7 +127,7 @@ pub(crate) async fn write_elsewhere(context: &RunContext<'_>, fleet: &Fleet, pro
     let token = token();
     let result = query(context, host, Asked { token: token.as_deref(), ..Asked::default() }).await;
     if let (Ok(result), Some(Ok(probe))) = (result, probes.get_mut(&host.name)) {
-        probe.sql = result.sql;
+        (probe.sql, probe.direct_sql) = (result.sql, result.direct_sql);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Chooses the node for a failure drill, refuses a fault that the cluster cannot tolerate, and describes the expected impact.
 
-use crate::cluster::{ClientRoute, Cluster, Durability, Node, NodeName, NodeRole, Readers, Watchdog};
+use crate::cluster::{ClientRoute, Cluster, Durability, Node, NodeName, Readers, Watchdog};
 use crate::component::patroni;
 use crate::health::drill::Drill;
 use crate::health::{ClusterState, Finding};
@@ -56,7 +56,7 @@ impl PlannedDrill {
         let moved = |holder: Option<&NodeName>| holder.is_some_and(|holder| *holder != self.node);
         match self.drill {
             Drill::StopHaproxy | Drill::StopPgbouncer | Drill::StopKeepalived => {
-                cluster.vip().is_none() || moved(state.vip_holder.as_ref())
+                cluster.proxy_vip().is_none() || moved(state.vip_holder.as_ref())
             }
             Drill::StopPatroni | Drill::IsolateLeader | Drill::Switchover => moved(state.leader.as_ref()),
             Drill::StopEtcdLeader => moved(state.voters.leader.as_ref()),
@@ -95,7 +95,7 @@ const fn may_promote(drill: Drill) -> bool {
 /// Describes the effect of a drill, whichever node it hits.
 fn effect(cluster: &Cluster, drill: Drill) -> Message {
     match drill {
-        Drill::StopHaproxy | Drill::StopPgbouncer if cluster.vip().is_none() => {
+        Drill::StopHaproxy | Drill::StopPgbouncer if cluster.proxy_vip().is_none() => {
             msg!("the sessions through this proxy are closed, and their clients reconnect through another one")
         }
         Drill::StopHaproxy | Drill::StopPgbouncer | Drill::StopKeepalived => {
@@ -144,8 +144,9 @@ impl<'a> Tolerance<'a> {
         let (cluster, state) = (self.cluster, self.state);
         match self.drill {
             drill if !drill.applies_to(cluster) => Vec::new(),
+            Drill::StopKeepalived if cluster.leader_vip().is_some() => Vec::new(),
             // Clients try the proxies in the order of the inventory.
-            Drill::StopHaproxy | Drill::StopPgbouncer if cluster.vip().is_none() => {
+            Drill::StopHaproxy | Drill::StopPgbouncer if cluster.proxy_vip().is_none() => {
                 cluster.proxies().take(1).map(|node| &node.name).collect()
             }
             Drill::StopHaproxy | Drill::StopPgbouncer | Drill::StopKeepalived => state.vip_holder.iter().collect(),
@@ -164,6 +165,9 @@ impl<'a> Tolerance<'a> {
             Drill::StopEtcdLeader => ("change.quorum", msg!("the leader of etcd is unknown")),
             Drill::IsolateStandby => ("change.candidate", msg!("no standby is streaming")),
             drill if !drill.applies_to(self.cluster) => ("change.refused", msg!("the cluster has no PgBouncer")),
+            _ if self.cluster.leader_vip().is_some() => {
+                ("change.refused", msg!("the VIP follows the leader, so no other node would take it"))
+            }
             _ if self.cluster.vip().is_none() => ("change.refused", msg!("the cluster has no VIP")),
             _ => ("change.refused", msg!("the holder of the VIP is unknown")),
         };
@@ -189,7 +193,7 @@ impl<'a> Tolerance<'a> {
     }
 
     fn no_entry(&self, node: &NodeName) -> Option<Finding> {
-        let role = if self.cluster.vip().is_some() { NodeRole::VipCandidate } else { NodeRole::Proxy };
+        let role = self.cluster.entry_role();
         self.cluster.with_role(role).all(|other| other.name == *node).then(|| {
             let role = role.as_str();
             let text = msg!("{node} is the only node with the role `{role}`, so clients could not connect");

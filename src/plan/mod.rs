@@ -220,7 +220,7 @@ impl Plan {
             roles: situation.roles(),
             new_passwords: situation.new_passwords(),
             hba: running::hba(situation),
-            without_vip: situation.cluster.vip().is_none(),
+            without_vip: situation.cluster.proxy_vip().is_none(),
             ..Self::default()
         };
         plan.derived = values::derived(situation.cluster, &plan.settings);

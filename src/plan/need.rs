@@ -115,7 +115,7 @@ impl Need {
 
     /// Records a parameter in patroni.yml if it requires a restart of PostgreSQL.
     fn parameter(&mut self, key: &str, database: Option<&Database>) {
-        let listens = key.ends_with(" loopback").then_some("listen_addresses");
+        let listens = key.starts_with("postgresql.listen ").then_some("listen_addresses");
         let name = listens.or_else(|| key.strip_prefix("postgresql.parameters."));
         // PostgreSQL 13 reads `restore_command` only at its start, but Patroni sets it only on standbys.
         let database = database.filter(|database| database.in_recovery || name != Some("restore_command"));

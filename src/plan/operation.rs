@@ -341,7 +341,7 @@ fn leave(cluster: &Cluster, name: &NodeName, cluster_state: &ClusterState) -> Ac
     let action = |impact| requested(ActionKind::Leave { node: name.clone() }, impact);
     let action = if cluster_state.vip_holder.as_ref() == Some(name) {
         action(Impact::Switchover).effect(crate::component::rules::VIP_MOVES.text.to_message())
-    } else if cluster.vip().is_none() && cluster.has_role(name, NodeRole::Proxy) {
+    } else if cluster.proxy_vip().is_none() && cluster.has_role(name, NodeRole::Proxy) {
         action(Impact::Switchover).effect(shape::PROXY_STOPS.to_message())
     } else if cluster_state.streaming.contains(name) {
         action(Impact::RestartReplica).effect(database::replica_stops(cluster, cluster_state, name))

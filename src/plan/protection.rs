@@ -207,6 +207,9 @@ fn firewall(situation: PlanInputs<'_>, edits: &Edits) -> Vec<Message> {
     } else if (closes_ports || manages_rules) && opens_to_all("firewall.allow_from", false) {
         found.push(msg!("opens the ports of etcd, Patroni and PostgreSQL to all addresses"));
     }
+    if opens_to_all("postgresql.direct_from", false) {
+        found.push(msg!("opens PostgreSQL's own port to all addresses"));
+    }
     if opens_to_all("haproxy.allow_from", true) {
         found.push(msg!("lifts the restriction `haproxy.allow_from`: clients can connect from any address"));
     }

@@ -49,7 +49,8 @@ pub(super) fn actions(cluster: &Cluster, state: &ClusterState, leader: &NodeName
         let reason = msg!("an interrupted run has already rebooted these hosts, so they are skipped: {nodes}");
         actions.push(Action::new(ActionKind::ResumeReboot, Origin::Operator, Impact::None).because(reason));
     }
-    let holds_vip = |name: &NodeName| state.vip_holder.as_ref() == Some(name);
+    // A VIP that follows the leader has moved with the switchover.
+    let holds_vip = |name: &NodeName| cluster.proxy_vip().is_some() && state.vip_holder.as_ref() == Some(name);
     let mut order: Vec<&NodeName> = reboot.remaining().collect();
     order.sort_by_key(|name| (*name == leader, holds_vip(name), state.voters.leader.as_ref() == Some(*name)));
     let mut vip_has_moved = false;
@@ -83,7 +84,7 @@ fn effects(cluster: &Cluster, state: &ClusterState, name: &NodeName, may_hold_vi
     if may_hold_vip {
         let text = msg!("if this host holds the VIP, the VIP moves and all sessions through it are terminated");
         effects.push((Impact::Switchover, text));
-    } else if cluster.vip().is_none() && cluster.has_role(name, NodeRole::Proxy) {
+    } else if cluster.proxy_vip().is_none() && cluster.has_role(name, NodeRole::Proxy) {
         let text = msg!("sessions through this proxy are terminated, and clients reconnect through another one");
         effects.push((Impact::Switchover, text));
     }
@@ -100,7 +101,7 @@ fn effects(cluster: &Cluster, state: &ClusterState, name: &NodeName, may_hold_vi
 
 /// Returns the reasons why clients cannot write while a host is down.
 fn outages(cluster: &Cluster, state: &ClusterState, name: &NodeName) -> Vec<Message> {
-    let entry = if cluster.vip().is_some() { NodeRole::VipCandidate } else { NodeRole::Proxy };
+    let entry = cluster.entry_role();
     let is_only_entry = cluster.with_role(entry).all(|node| node.name == *name);
     let can_sync = |other: &&NodeName| *other != name && cluster.node(other).is_some_and(|node| !node.tags.nosync);
     // The switchover promotes one of the standbys.
@@ -128,6 +129,7 @@ pub fn lagging_replicas(cluster: &Cluster, state: &ClusterState) -> Vec<Finding>
 
 /// Refuses to reboot the holder of the VIP if none of the other candidates could take it.
 fn stranded_vip(cluster: &Cluster, state: &ClusterState, name: &NodeName) -> Option<Finding> {
+    cluster.proxy_vip()?;
     let others = cluster.vip_candidates().filter(|node| node.name != *name);
     let obstacles: Vec<_> = others.map(|node| state.vip_obstacles(&node.name).next()).collect::<Option<_>>()?;
     let first = obstacles.first().filter(|_| state.vip_holder.as_ref() == Some(name))?;

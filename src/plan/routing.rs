@@ -43,18 +43,18 @@ pub(super) fn replica_effect(cluster: &Cluster, direct: Message) -> Message {
 }
 
 fn combined(cluster: &Cluster, direct: Message, stop: StopOf) -> Message {
-    let pooled = routing::effects(cluster, Event::Stop(stop));
-    if pooled.is_empty() {
-        return direct;
+    let routed = routing::effects(cluster, Event::Stop(stop));
+    if routing::holds_clients(cluster) && !routed.is_empty() {
+        return Message::clauses(routed.into_iter().chain([msg!("for direct clients, {effect}", effect = direct)]));
     }
-    Message::clauses(pooled.into_iter().chain([msg!("for direct clients, {effect}", effect = direct)]))
+    routed.into_iter().fold(direct, |all, effect| Message::clauses([all, effect]))
 }
 
 fn stops_leader(action: &Action) -> bool {
     matches!((action.verb(), action.impact), (Verb::RestartDatabase, Impact::RestartLeader) | (Verb::Switchover, _))
 }
 
-/// Returns the effects of a plan's restarts of PostgreSQL on pooled clients.
+/// Returns the effects of a plan's restarts of PostgreSQL on the clients of PgBouncer and of the VIP.
 pub(super) fn effects(cluster: &Cluster, plan: &Plan) -> Vec<Message> {
     let stops_replica = |action: &Action| action.verb() == Verb::RestartDatabase && !stops_leader(action);
     let stops = [

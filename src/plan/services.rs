@@ -97,10 +97,14 @@ fn updates(
             let change = ServiceChange { node: (*name).clone(), component, part: need.part.clone() };
             let (kind, impact) = match cost {
                 Cost::Write => (ActionKind::Write(change), Impact::None),
+                Cost::Reload if must_change(need) => (ActionKind::Reload(change), Impact::Outage),
                 Cost::Reload if ends_sessions(need) => (ActionKind::Reload(change), Impact::RestartReplica),
                 Cost::Reload => (ActionKind::Reload(change), Impact::Reload),
                 _ if must_change(need) => (ActionKind::Restart(change), Impact::Outage),
-                _ => (ActionKind::Restart(change), restart_impact(component, has_clients(cluster, name, last))),
+                _ => (
+                    ActionKind::Restart(change),
+                    restart_impact(component, has_clients(cluster, component, name, last)),
+                ),
             };
             let mut action = Action::new(kind, need.origin, impact);
             add_need(&mut action, name, need);
@@ -108,7 +112,7 @@ fn updates(
                 action = action.harmless_effect(msg!("clients are not affected: the VIP is on another node"));
             }
             if impact == Impact::Switchover
-                && let Some(effect) = effect_without_vip_move(cluster)
+                && let Some(effect) = effect_without_vip_move(cluster, component)
             {
                 action = action.effect(effect.to_message());
             }
@@ -127,6 +131,9 @@ fn updates(
         let parts = concerned.iter().map(|(name, need)| ((*name).clone(), need.part.clone())).collect();
         let (kind, impact) = match cost {
             Cost::ReloadTogether => (ActionKind::ReloadTogether { component, parts }, together_impact(&concerned)),
+            _ if concerned.iter().any(|(_, need)| must_change(need)) => {
+                (ActionKind::RestartPatroni { parts }, Impact::Outage)
+            }
             _ => (ActionKind::RestartPatroni { parts }, Impact::RestartReplica),
         };
         let mut action = Action::new(kind, Origin::Repair, impact);
@@ -150,8 +157,8 @@ fn add_need(action: &mut Action, name: &NodeName, need: &Need) {
             action.rules.push(rule.id);
         }
     }
-    // Of the costliest rules, prefer one that requires clients to change, then one that they notice.
-    let weight = |rule: &&&Rule| (rule.cost, rule.clients == ClientEffect::MustChange, rule.noticed);
+    // A rule that requires clients to change comes first. Of the costliest other rules, prefer one that they notice.
+    let weight = |rule: &&&Rule| (rule.clients == ClientEffect::MustChange, rule.cost, rule.noticed);
     if let Some(rule) = need.rules.iter().max_by_key(weight) {
         action.effect = rule.effect.to_message();
         action.affects_clients = rule.noticed;
@@ -166,23 +173,29 @@ fn add_need(action: &mut Action, name: &NodeName, need: &Need) {
     }
 }
 
+fn assigns_vip(component: ComponentName) -> bool {
+    routing::of(component).is_some_and(routing::Routing::holds_entry_address)
+}
+
 /// Returns whether clients may be connected through a proxy. Without a VIP they use all proxies, and if its holder is unknown, any
 /// candidate may be the holder.
-fn has_clients(cluster: &Cluster, name: &NodeName, holder: Option<&NodeName>) -> bool {
-    cluster.vip().is_none()
+fn has_clients(cluster: &Cluster, component: ComponentName, name: &NodeName, holder: Option<&NodeName>) -> bool {
+    (cluster.proxy_vip().is_none() && !assigns_vip(component))
         || (cluster.has_role(name, NodeRole::VipCandidate) && holder.is_none_or(|holder| holder == name))
 }
 
 /// Returns the effect of restarting a proxy that has clients, if there is no VIP or no other node that could take it.
-fn effect_without_vip_move(cluster: &Cluster) -> Option<Phrase> {
-    let alternatives =
-        if cluster.vip().is_some() { cluster.vip_candidates().count() } else { cluster.proxies().count() };
+fn effect_without_vip_move(cluster: &Cluster, component: ComponentName) -> Option<Phrase> {
+    if cluster.leader_vip().is_some() && assigns_vip(component) {
+        return Some(phrase!("the VIP is unreachable for a few seconds, and the sessions through it are terminated"));
+    }
+    let alternatives = cluster.with_role(cluster.entry_role()).count();
     if alternatives == 1 {
         return Some(phrase!(
             "all client sessions are terminated, and no other proxy accepts connections during the restart"
         ));
     }
-    cluster.vip().is_none().then_some(shape::PROXY_STOPS)
+    cluster.proxy_vip().is_none().then_some(shape::PROXY_STOPS)
 }
 
 /// Returns the impact of a restart. Restarting HAProxy, PgBouncer or keepalived terminates the sessions through that node.
@@ -212,8 +225,8 @@ fn last<'a>(
     parts: &BTreeMap<NodeName, Needs>,
 ) -> Option<&'a NodeName> {
     let now = component::of(component).rollout.changed_last(situation.cluster_state)?;
-    let holds = routing::carries_clients;
     let cluster = situation.cluster;
+    let holds = |component| routing::carries_clients(component) && cluster.leader_vip().is_none();
     // A holder that loses the role releases the VIP before any other service changes.
     let is_retired = holds(component) && !cluster.has_role(now, NodeRole::VipCandidate);
     let now = if is_retired { shape::next_holder(cluster, now)? } else { now };

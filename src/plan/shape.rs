@@ -134,7 +134,7 @@ pub(super) fn stops(situation: PlanInputs<'_>) -> Vec<Action> {
     });
     let proxies = losing(NodeRole::Proxy).map(|(node, _)| {
         let stop = |impact| stop(node, NodeRole::Proxy, None, impact);
-        if cluster.vip().is_some() {
+        if cluster.proxy_vip().is_some() {
             stop(Impact::RestartReplica).harmless_effect(elsewhere())
         } else {
             stop(Impact::Switchover).effect(PROXY_STOPS.to_message())

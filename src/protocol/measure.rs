@@ -34,7 +34,7 @@ pub struct MeasureSources {
     pub patroni_url: Option<String>,
     /// The admin socket of the host's HAProxy.
     pub haproxy_socket: Option<String>,
-    /// The VIP, if the host can hold it.
+    /// The VIP of the proxies, if the host can hold it.
     pub vip: Option<IpAddr>,
 }
 
@@ -50,6 +50,9 @@ pub struct MeasureClient {
     /// The port of PgBouncer, through which a second session writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pooled_port: Option<u16>,
+    /// The hosts and the port of PostgreSQL, to which a further session writes without a proxy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub direct: Option<(Vec<String>, u16)>,
     /// The role.
     pub user: String,
     /// Its password.
@@ -123,6 +126,12 @@ pub struct Samples {
     /// The times of its failures.
     #[serde(default)]
     pub pooled_errors: Vec<i64>,
+    /// The same as `writes` for the session without a proxy.
+    #[serde(default)]
+    pub direct_writes: Vec<(i64, u64)>,
+    /// The times of its failures.
+    #[serde(default)]
+    pub direct_errors: Vec<i64>,
     /// When each acknowledged test commit on the local server was sent, and when it was acknowledged.
     pub commits: Vec<(i64, i64)>,
     /// The states of PostgreSQL.

@@ -46,6 +46,9 @@ pub struct ProbeRequest {
     /// The same through PgBouncer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pooled_write_test: Option<WriteTest>,
+    /// A write to PostgreSQL's own port, on the host that is the primary.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub direct_write_test: Option<WriteTest>,
     /// The failures and repeated messages in the daemons' logs.
     pub logs: Option<super::LogQuery>,
     /// The state of the daemons that was set by hand.

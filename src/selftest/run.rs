@@ -134,8 +134,10 @@ impl SelfTest {
         match step {
             Step::Backup | Step::Restore => self.backups == Backups::Skipped,
             Step::Pooler => !self.scenario.cluster.has_endpoint(crate::cluster::Endpoint::PooledPrimary),
-            // The VIP can move only if a second node can hold it.
-            Step::Vip => self.scenario.cluster.vip_candidates().count() < 2,
+            // The VIP can move only if a second node can hold it, and only a switchover moves one that follows the leader.
+            Step::Vip => {
+                self.scenario.cluster.proxy_vip().is_none() || self.scenario.cluster.vip_candidates().count() < 2
+            }
             _ => false,
         }
     }

@@ -45,7 +45,7 @@ pub(super) fn has_other_entry(cluster: &Cluster, nodes: &[NodeStatus], lost: &[&
     nodes.iter().any(|node| {
         !includes(lost, &node.node)
             && is_running(node, NodeRole::Proxy)
-            && (cluster.vip().is_none() || is_running(node, NodeRole::VipCandidate))
+            && (cluster.proxy_vip().is_none() || is_running(node, NodeRole::VipCandidate))
     })
 }
 
@@ -143,7 +143,7 @@ impl Forecast<'_> {
     }
 
     fn entry(&self, lost: &[&NodeStatus]) -> Option<LossEffect> {
-        let (serves_clients, effect) = match self.cluster.vip() {
+        let (serves_clients, effect) = match self.cluster.proxy_vip() {
             Some(_) => (lost.iter().any(|node| node.vip == Some(true)), LossEffect::VipMoves),
             None => (lost.iter().any(|node| is_running(node, NodeRole::Proxy)), LossEffect::ClientsReconnect),
         };

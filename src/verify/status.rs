@@ -240,15 +240,17 @@ fn client_routes<'a>(cluster: &Cluster, answers: &Answers<'a>) -> Option<Routes<
     let no_routes = |role| cluster.with_role(role).all(|node| answers.contains_key(&node.name)).then(Routes::default);
     let mut running = cluster.proxies().filter_map(|node| haproxy::routes(cluster, answers.get(&node.name)?));
     match cluster.entry {
-        EntryAddress::Vip(_) => match answers.values().find(|probe| probe.vip.ok() == Some(&true)) {
-            Some(holder) => haproxy::routes(cluster, holder),
-            None => no_routes(NodeRole::VipCandidate),
-        },
+        EntryAddress::Vip(_) if cluster.proxy_vip().is_some() => {
+            match answers.values().find(|probe| probe.vip.ok() == Some(&true)) {
+                Some(holder) => haproxy::routes(cluster, holder),
+                None => no_routes(NodeRole::VipCandidate),
+            }
+        }
         // The balancer's health check prefers a proxy that has a primary.
         EntryAddress::Balancer(_) => {
             running.min_by_key(|routes| routes.primary.is_empty()).or_else(|| no_routes(NodeRole::Proxy))
         }
-        EntryAddress::Proxies => running.next().or_else(|| no_routes(NodeRole::Proxy)),
+        EntryAddress::Vip(_) | EntryAddress::Proxies => running.next().or_else(|| no_routes(NodeRole::Proxy)),
     }
 }
 
@@ -314,7 +316,7 @@ fn services(node: &Node, probe: Option<&Probe>, state: &ClusterState) -> Vec<Ser
 
 /// Whether writes go on while a node reboots, and another replica has their data if the cluster has a second one.
 fn may_reboot(cluster: &Cluster, state: &ClusterState, nodes: &[NodeStatus], node: &NodeStatus) -> bool {
-    let keeps_entry = match cluster.vip() {
+    let keeps_entry = match cluster.proxy_vip() {
         Some(_) => node.vip == Some(false),
         None => !node.has_role(NodeRole::Proxy) || loss::has_other_entry(cluster, nodes, &[node]),
     };

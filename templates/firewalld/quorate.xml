@@ -37,6 +37,14 @@
 {%- endfor %}
 {%- endfor %}
 {%- endif %}
+{%- for network in direct_from %}
+  <!-- From `postgresql.direct_from` in the inventory. -->
+  <rule family="{% if ":" in network %}ipv6{% else %}ipv4{% endif %}">
+    <source address="{{ network }}"/>
+    <port port="{{ postgresql_port }}" protocol="tcp"/>
+    <accept/>
+  </rule>
+{%- endfor %}
 {%- for network in monitors %}
   <!-- From `monitoring.allow_from` in the inventory. -->
 {%- for port in metrics_ports %}

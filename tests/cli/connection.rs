@@ -117,3 +117,33 @@ fn a_route_is_selected_by_its_name() {
     assert!(project.run(&["connection", "app", "--route", "report"], 2).1.contains("these routes: reports."));
     project.run(&["connection", "app", "--route", "reports", "--pooled"], 2);
 }
+
+#[test]
+fn direct_strings_find_the_leader() {
+    let direct = |keys: &str| {
+        let project = Project::new(IPV4, "vip: 192.0.2.9");
+        let path = project.0.path().join("quorate.yml");
+        let text = std::fs::read_to_string(&path).unwrap().replace("vip: 192.0.2.9", keys);
+        std::fs::write(path, text.replace("postgresql: {", "postgresql: {direct_from: [10.1.0.0/16], ")).unwrap();
+        project
+    };
+    let list = direct("vip: 192.0.2.9\npatroni: {watchdog: required}");
+    let result = list.result(&["app", "--direct"]);
+    assert_eq!((&result["hosts"], &result["port"]), (&json!(["192.0.2.1", "192.0.2.2", "192.0.2.3"]), &json!(5432)));
+    for (format, parameter) in [
+        ("uri", "&target_session_attrs=read-write"),
+        ("libpq", " target_session_attrs=read-write"),
+        ("jdbc", "&targetServerType=primary"),
+    ] {
+        assert!(result[format].as_str().unwrap().contains(parameter), "{result}");
+    }
+    assert_eq!(list.result(&["app"])["port"], 5000);
+
+    let vip = direct("vip: {address: 192.0.2.9, name: db.example.com, follows: leader}");
+    let (writes, reads) = (vip.result(&["app"]), vip.result(&["app", "--replica"]));
+    assert_eq!((&writes["hosts"], &writes["port"]), (&json!(["db.example.com"]), &json!(5432)));
+    assert_eq!((&reads["hosts"], &reads["port"]), (&result["hosts"], &json!(5001)));
+
+    let (_, error) = Project::new(IPV4, "vip: 192.0.2.9").run(&["connection", "app", "--direct"], 2);
+    assert!(error.contains("`postgresql.direct_from`"), "{error}");
+}

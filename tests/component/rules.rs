@@ -125,6 +125,23 @@ const CERTIFICATE: &str = "-----BEGIN CERTIFICATE-----\n";
 /// The same, behind another one.
 const BESIDE: &str = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n-----BEGIN CERTIFICATE-----\n";
 
+/// The case of a row about the addresses on which PostgreSQL listens.
+fn listening(id: &str) -> Option<(Look, Promise)> {
+    let (mut look, impact) = match id {
+        "patroni.wildcard" => (crate::plan::direct::settled(), Impact::Switchover),
+        "patroni.own_address" => (settled(), Impact::Outage),
+        _ => return None,
+    };
+    for node in look.cluster.nodes.clone() {
+        let (own, all) = (format!("listen: '{}:5432'", node.address), "listen: '0.0.0.0:5432'");
+        let text = look.live.get_mut(&node.name).unwrap().get_mut(PATRONI_YML).unwrap();
+        *text = if text.contains(all) { text.replace(all, &own) } else { text.replace(&own, all) };
+        let sum = quorate::cluster::sha256(text.as_bytes());
+        look = look.has(node.name.as_str(), |_, host| drop(host.sums.insert(PATRONI_YML.to_owned(), sum)));
+    }
+    Some((look, Promise::Does([each("patroni", "reload"), restarts().split_off(1)].concat(), impact)))
+}
+
 /// The case of a row about certificates, and who shows them.
 fn encryption(id: &str) -> Option<(Look, Promise)> {
     use Promise::{Does, Refuses};
@@ -522,7 +539,7 @@ fn every_row_does_what_it_says() {
     let mut seen = BTreeSet::new();
     for rule in rules::all() {
         assert!(seen.insert(rule.id), "two rows are called {}", rule.id);
-        let cases = [encryption, script, backup, closed, keepalived, pgbouncer, site, exporter, case];
+        let cases = [encryption, script, backup, closed, keepalived, pgbouncer, site, exporter, listening, case];
         let case = cases.into_iter().find_map(|case| case(rule.id));
         let (look, promise) = case.unwrap_or_else(|| panic!("the row {} has no case", rule.id));
         let plan = look.plan();

@@ -171,8 +171,8 @@ fn a_value_of_a_neighboring_key_points_to_it() {
     for meant in all.iter().filter(|row| words(row) && section(row).is_some() && !row.path.contains("pins")) {
         for other in all.iter().filter(|row| section(row) == section(meant) && row.path != meant.path) {
             let text = with(&other.path, &meant.example);
-            // These keys take any word, and a later rule explains why it is no line, role, extension or file.
-            let keys = [".hba", ".unit", "[].name", ".grants", ".extensions", ".ca", ".ca_file"];
+            // These keys take any word, and a later rule explains why it is no line, role, extension, file or host.
+            let keys = [".hba", ".unit", "[].name", ".grants", ".extensions", ".ca", ".ca_file", "vip.address"];
             let takes_words = keys.iter().any(|key| other.path.ends_with(key));
             if !takes_words && !other.kind.contains("source]") && other.kind != meant.kind && load(&text).is_err() {
                 wrong.extend((!says(&text, "is valid for")).then(|| format!("{}: {:?}", other.path, findings(&text))));

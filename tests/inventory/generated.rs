@@ -91,6 +91,11 @@ pub(super) fn with(path: &str, value: &str) -> String {
     match parts.as_slice() {
         ["nodes[]", key] => format!("{head}{}{vip}", nodes(&format!(", {key}: {value}"))),
         ["nodes[]", group, key] => format!("{head}{}{vip}", nodes(&format!(", {group}: {{{key}: {value}}}"))),
+        ["vip", "follows"] => with("postgresql.direct_from", "[10.1.0.0/16]")
+            .replace(vip, &format!("vip: {{address: 192.168.13.48, follows: {value}}}\n")),
+        ["postgresql", "direct_from"] => {
+            format!("{}postgresql: {{direct_from: {value}}}\n", with("patroni.watchdog", "required"))
+        }
         ["vip", key] => format!("{head}{}vip: {{address: 192.168.13.48, {key}: {value}}}\n", nodes("")),
         ["postgresql", "roles[]", key] => {
             format!("{head}{}{vip}postgresql: {{roles: [{{name: app, {key}: {value}}}]}}\n", nodes(""))
@@ -182,6 +187,12 @@ fn pin(other: Option<(&str, &str)>) -> String {
 pub(super) fn without(path: &str) -> String {
     if path == "balancer" {
         return MINIMAL.replace("192.168.13.48", "none");
+    }
+    if path == "vip.follows" {
+        return with("postgresql.direct_from", "[10.1.0.0/16]");
+    }
+    if path == "postgresql.direct_from" {
+        return with("patroni.watchdog", "required");
     }
     if path.starts_with("postgresql.roles[]") {
         return with("postgresql.roles", "[{name: app}]");
@@ -306,7 +317,13 @@ fn the_starter_is_a_valid_inventory_that_points_to_the_schema() {
         .map(|(name, address)| (NodeName::new(name).expect("a name"), address.parse().expect("an address")))
         .to_vec();
     let name = ClusterName::new("pg-prod").expect("a name");
-    let vip = Vip { address: "10.0.0.100".parse().expect("an address"), name: None, prefix: None, interface: None };
+    let vip = Vip {
+        address: "10.0.0.100".parse().expect("an address"),
+        name: None,
+        prefix: None,
+        interface: None,
+        follows: quorate::cluster::Follows::Proxy,
+    };
     let hosts = inventory::Hosts { database: nodes, ..inventory::Hosts::default() };
     let text = inventory::starter(&name, &hosts, &EntryAddress::Vip(vip), &inventory::Login::default());
     assert!(text.starts_with("# yaml-language-server: $schema="));

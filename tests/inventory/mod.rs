@@ -7,6 +7,7 @@ mod addresses;
 mod as_written;
 mod causes;
 pub(crate) mod corpus;
+mod direct;
 mod effects;
 mod encodings;
 mod every_key;

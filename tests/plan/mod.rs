@@ -5,6 +5,7 @@ mod admission;
 mod certificates;
 mod costs;
 mod difference;
+pub(crate) mod direct;
 mod drills;
 mod extensions;
 mod firewall;

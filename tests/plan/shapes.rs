@@ -358,3 +358,16 @@ proptest! {
         prop_assert!(vip_stops.filter(|action| action.impact >= Impact::Switchover).count() <= 1);
     }
 }
+
+#[test]
+fn a_vip_follows_the_leader_only_if_the_leader_can_hold_it() {
+    let follow = |look: &mut Look| super::direct::follow(&mut look.cluster, quorate::cluster::Follows::Leader);
+    let gains = settled(&[ALL, ALL, "etcd,postgresql,haproxy"], VIP).wants(|look| {
+        look.cluster = shaped(&[ALL, ALL, ALL], VIP);
+        follow(look);
+    });
+    assert_refused(&gains, "let the VIP follow the leader in one run");
+    let loses = super::direct::settled().wants(|look| _ = look.cluster.nodes[0].roles.remove(&NodeRole::VipCandidate));
+    assert_refused(&loses, "the leader db01 could not hold the VIP");
+    assert_eq!(refusals(&settled(&[ALL, ALL, ALL], VIP).wants(follow)), [""; 0]);
+}

@@ -50,6 +50,7 @@ fn proxy_stopped() -> DrillResult {
             write_outage_ms: 1240,
             read_outage_ms: Some(1310),
             pooled: None,
+            direct: None,
             acknowledged_rows: 412,
             lost_rows: 0,
             two_writable: Vec::new(),
@@ -78,6 +79,7 @@ fn leader_isolated() -> DrillResult {
             write_outage_ms: 20_001,
             read_outage_ms: Some(60),
             pooled: None,
+            direct: None,
             acknowledged_rows: 1034,
             phases: Some(phases),
             timeline: Timeline {

@@ -4,6 +4,7 @@ mod applications;
 mod archiving;
 mod backup_health;
 pub(crate) mod client;
+mod direct;
 pub(crate) mod findings;
 mod logs;
 mod pooler;

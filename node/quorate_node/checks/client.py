@@ -78,18 +78,21 @@ def identify_route(hosts: list[str], port: int, login: dict[str, str], seconds: 
         return {"error": error.strerror or str(error)}
 
 
-def test_write(test: WriteTest, seconds: int, row: int = 1) -> Sql:
-    """Writes a row through the primary port, and reads it through the replica port. quorate generates the token in hexadecimal."""
-    login = {"username": test["user"], "password": test["password"], "application_name": "quorate verify"}
-    login["sslcert"] = test["certificate"] or ""
+def login_of(test: WriteTest) -> dict[str, str]:
+    certificate = test["certificate"] or ""
+    return {"username": test["user"], "password": test["password"], "application_name": "quorate verify", "sslcert": certificate}
+
+
+def write_row(test: WriteTest, hosts: list[str], seconds: int, row: int) -> tuple[Sql, str | None]:
+    """Returns the result, and the time that was written unless the server is in recovery. quorate generates the token in hexadecimal."""
     started = time.monotonic()
-    with contextlib.closing(connect(test["hosts"], test["primary_port"], login, seconds)) as session:
+    with contextlib.closing(connect(hosts, test["primary_port"], login_of(test), seconds)) as session:
         # The probe waits for three times as long as for one query, and must still get the reason for a timeout.
         session.deadline = started + 3 * seconds - 0.5
         try:
             result: Sql = {"primary": session.identify()[0]}
             if result["primary"]["in_recovery"]:
-                return result
+                return result, None
             session.query(f"SET statement_timeout = {seconds * 1000}")
             [written] = session.query(
                 f"INSERT INTO quorate.probe (id, token, at) VALUES ({row}, '{test['token']}', now())"
@@ -99,6 +102,28 @@ def test_write(test: WriteTest, seconds: int, row: int = 1) -> Sql:
             # The standard code for a transaction whose outcome the client does not know.
             raise ServerError("the login succeeded, but the commit did not finish", "08007") from None
     result["write_ms"] = int((time.monotonic() - started) * 1000)
+    return result, written
+
+
+def test_direct_write(test: WriteTest, seconds: int, row: int) -> Sql:
+    """Finds the primary among the hosts, as a driver does, and writes a row there."""
+    servers = run_together({host: partial(identify_route, [host], test["primary_port"], login_of(test), seconds) for host in test["hosts"]})
+    for host, server in servers.items():
+        identity = server.get("ok")
+        if isinstance(identity, dict) and not identity["in_recovery"]:
+            result, written = write_row(test, [host], seconds, row)
+            if written:
+                return result
+    errors = [str(server.get("error")) for server in servers.values() if "error" in server]
+    raise OSError(errors[0] if errors else "no server is a primary")
+
+
+def test_write(test: WriteTest, seconds: int, row: int = 1) -> Sql:
+    """Writes a row through the primary port, and reads it through the replica port."""
+    login = login_of(test)
+    result, written = write_row(test, test["hosts"], seconds, row)
+    if not written:
+        return result
     if routes := test.get("routes"):
         tests = {name: partial(identify_route, test["hosts"], port, login, min(seconds, ROUTE_SECONDS)) for name, port in routes.items()}
         result["routes"] = run_together(tests)

@@ -50,8 +50,8 @@ REPOSITORY_SUSPECT = "/var/lib/pgbackrest/repository-suspect"
 # `delayed.py` maintains this file.
 REPLAY_HOLD = "/var/lib/quorate/replay-hold"
 
-# The direct test write has row 1 of the probe table, and the writer of a switchover has row 2.
-POOLED_TEST_ROW = 3
+# The test write through HAProxy has row 1 of the probe table, and the writer of a switchover has row 2.
+POOLED_TEST_ROW, DIRECT_TEST_ROW = 3, 4
 
 # psql continues after most errors, so that one statement does not cost the other checks. This prints the last error.
 FAILED = '["failed",'
@@ -274,11 +274,13 @@ class Probe:
         request, seconds, vip = self.request, self.seconds, self.request["vip"]
         queries: Queries = {}
         if test := request["write_test"]:
-            from .client import test_write
+            from .client import test_direct_write, test_write
 
             queries["sql"] = lambda: test_write(test, seconds)
             if pooled_test := request.get("pooled_write_test"):
                 queries["pooled_sql"] = lambda: test_write(pooled_test, seconds, POOLED_TEST_ROW)
+            if direct_test := request.get("direct_write_test"):
+                queries["direct_sql"] = lambda: test_direct_write(direct_test, seconds, DIRECT_TEST_ROW)
         if database := request["database"]:
             from ..postgresql.client import runs_as_primary
 

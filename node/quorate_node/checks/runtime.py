@@ -13,6 +13,7 @@ import time
 
 from ..common import network
 from ..common.daemons import SETTLING_SECONDS, Process, processes
+from ..common.process import ExitError, run
 from ..etcd.client import Etcd
 from ..haproxy.client import MASTER_SOCKET, Haproxy
 from ..patroni import configuration
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from ..protocol import EtcdUsers, EtcdUsersQuery, Runtime, RuntimeQuery, ServerSessions, Vrrp
 
 KEEPALIVED_CONFIGURATION = "/etc/keepalived/keepalived.conf"
+LEADER_SCRIPT = "/usr/libexec/keepalived/quorate-follow-leader.py"
 
 DUMP_SECONDS = 1
 
@@ -56,6 +58,18 @@ def dump_keepalived(pid: int) -> str:
     raise TimeoutError("keepalived did not write its state")
 
 
+def leader_check_error() -> str | None:
+    """Tests the check of a VIP that follows the leader. On a replica, keepalived shows no difference between a broken and a working one."""
+    as_keepalived = ["setpriv", "--reuid=keepalived_script", "--regid=keepalived_script", "--init-groups", "env"]
+    try:
+        run([*as_keepalived, LEADER_SCRIPT, "test"], CONNECT_SECONDS)
+    except ExitError as error:
+        return str(error).splitlines()[-1]
+    except TimeoutError:
+        pass
+    return None
+
+
 def vrrp(keepalived: list[Process], vip: str) -> Vrrp | None:
     """Returns the state of the VRRP instance that has the VIP. It is unknown while keepalived is starting or stopped."""
     main = max(keepalived, key=lambda process: process.age)
@@ -79,6 +93,7 @@ def vrrp(keepalived: list[Process], vip: str) -> Vrrp | None:
         "configured_priority": int(configured[0]) if len(configured) == 1 else None,
         "raised_files": re.findall(r"^   File = (.*)\n   Status = -?[1-9]", dump, re.MULTILINE),
         "script_fails": "\n   Status = BAD\n" in dump,
+        "leader_check_error": leader_check_error() if LEADER_SCRIPT in dump else None,
         "lacks_leader": any("quorate-check-leader" in script and "\n   Status = BAD\n" in script for script in scripts),
         "disabled_scripts": sorted(path for path in notified if path not in instance),
     }

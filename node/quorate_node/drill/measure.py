@@ -72,13 +72,15 @@ class Recording:
             "reads": [],
             "pooled_writes": [],
             "pooled_errors": [],
+            "direct_writes": [],
+            "direct_errors": [],
             "commits": [],
             "server": [],
             "member": [],
             "routes": [],
             "vip": [],
         }
-        # The first and the last time of the current series of successes, for "write", "read" and "pooled".
+        # The first and the last time of the current series of successes, for each session of the client.
         self.series: dict[str, tuple[int, int]] = {}
         # The last error of each session.
         self.errors: dict[str, str] = {}
@@ -152,15 +154,19 @@ class Recording:
             self.errors[first] = second
             if first == "pooled":
                 self.samples["pooled_errors"].append(now_ms())
+            elif first == "direct":
+                self.samples["direct_errors"].append(now_ms())
         elif kind == "server":
             note_change(self.samples["server"], first, second)
         elif kind == "commit":
             self.samples["commits"].append((first, second))
-        elif kind in ("write", "read", "pooled"):
+        elif kind in ("write", "read", "pooled", "direct"):
             if kind == "write":
                 self.samples["writes"].append((first, second))
             elif kind == "pooled":
                 self.samples["pooled_writes"].append((first, second))
+            elif kind == "direct":
+                self.samples["direct_writes"].append((first, second))
             else:
                 self.samples["reads"].append(first)
             since, last = self.series.get(kind, (first, first))
@@ -176,6 +182,8 @@ class Recording:
         wanted = [] if client is None else ["write"] if client["replica_port"] is None else ["write", "read"]
         if client and client.get("pooled_port"):
             wanted.append("pooled")
+        if client and client.get("direct"):
+            wanted.append("direct")
         current = {name: times for name in wanted if (times := self.series.get(name)) and now - times[1] <= STALL_MS}
         failing = [name for name in wanted if name not in current]
         serving = None

@@ -166,7 +166,12 @@ def start_client(driver: Any, client: MeasureClient) -> list[Session]:
         repeat(lambda: write(pooled), WRITE_PAUSE)
     if client["replica_port"] is not None:
         repeat(read, READ_PAUSE)
-    return [writer, reader, pooled]
+    if not (address := client.get("direct")):
+        return [writer, reader, pooled]
+    servers = {"host": ",".join(address[0]), "port": address[1], "target_session_attrs": "read-write"}
+    direct = Session(driver, "direct", {**settings, **servers}, WRITE_SECONDS)
+    repeat(lambda: write(direct), WRITE_PAUSE)
+    return [writer, reader, pooled, direct]
 
 
 def start_database(driver: Any, database: MeasureDatabase) -> list[Session]:

@@ -15,8 +15,12 @@ use crate::component::{Content, Inputs, Sensitive, routing};
 use crate::host::Host;
 use crate::message::{Message, ToMessage, msg};
 use crate::observe::Observation;
-use crate::plan::{PendingPatch, applied};
+use crate::plan::{Impact, PendingPatch, Verb, applied};
 use crate::protocol::{Password, PostgresqlOperation, Response};
+
+/// An asynchronous commit can lie beyond the WAL position that `termination.rs` waits for.
+const FLUSH_COMMITS: &str = "SELECT pg_catalog.set_config('synchronous_commit', 'local', false) \
+    WHERE pg_catalog.current_setting('synchronous_commit') = 'off';\n";
 
 /// Creates or updates the plan's roles and databases on the leader. The statements are idempotent.
 pub(crate) async fn apply_roles(run: &Run<'_>) -> Result<(), ApplyError> {
@@ -112,7 +116,7 @@ pub(crate) async fn disable_removed_roles(run: &Run<'_>) -> Result<(), ApplyErro
         let check = sql::execute(run, &leader, title.clone(), &postgresql::assert_locked_sql(&roles, error.english()))?;
         call::perform(run.events, run.host(&leader)?, check).await?;
     }
-    termination::on_all_servers(run, &title, &postgresql::terminate_sql(&roles)).await
+    termination::on_all_servers(run, &title, &postgresql::terminate_sql(&roles), true).await
 }
 
 /// Terminates the sessions that have lost `CONNECT` through the plan. PostgreSQL checks that privilege only at login.
@@ -122,7 +126,13 @@ pub(crate) async fn terminate_shut_out_sessions(run: &Run<'_>) -> Result<(), App
         return Ok(());
     }
     let title = msg!("terminating the sessions that `connect` no longer admits");
-    termination::on_all_servers(run, &title, &postgresql::terminate_shut_out_sql(cluster, changed)).await
+    let (plan, state) = (&run.observation.plan, &run.observation.cluster_state);
+    // An interrupted run may have revoked the privilege already, and a plan without a leader could not compare the privileges.
+    let revokes = plan.actions.iter().any(|action| action.verb() == Verb::Sql && action.impact > Impact::None)
+        || run.observation.states().flat_map(|node| &node.begun).any(|begun| !begun.roles.is_empty())
+        || (plan.bootstrap.is_none()
+            && state.leader.as_ref().is_none_or(|leader| !state.databases.contains_key(leader)));
+    termination::on_all_servers(run, &title, &postgresql::terminate_shut_out_sql(cluster, changed), revokes).await
 }
 
 /// Takes the access to the password verifiers away from PgBouncer's role, if the inventory no longer has PgBouncer.
@@ -141,6 +151,7 @@ async fn disable_pooler_role(run: &Run<'_>) -> Result<(), ApplyError> {
 
 /// Runs a script on every database node. It does nothing on a replica, and is repeated if the leader was changing.
 async fn run_on_leader(run: &Run<'_>, title: Message, script: &str) -> Result<(), ApplyError> {
+    let script = &[FLUSH_COMMITS, script].concat();
     for _ in 0..3 {
         let attempts = run.hosts_with(NodeRole::Database).map(|host| run_on_host(run, host, title.clone(), script));
         let applied: Vec<bool> = join_all(attempts).await.into_iter().collect::<Result<_, _>>()?;

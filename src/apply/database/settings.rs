@@ -52,7 +52,7 @@ pub(crate) async fn patch(run: &Run<'_>) -> Result<(), ApplyError> {
         let changes_port = |action: &Action| action.rules.contains(&rules::CLIENTS_PORTS);
         let changes_port = run.observation.plan.actions.iter().any(changes_port);
         if had_entry(run) && !changes_port {
-            let until = match run.context.cluster.vip() {
+            let until = match run.context.cluster.proxy_vip() {
                 Some(_) => phrase!("a new session to write through the VIP"),
                 None => phrase!("a new session to write through HAProxy"),
             };
@@ -83,7 +83,7 @@ async fn copy_slots_to_mirrors(run: &Run<'_>) -> Result<(), ApplyError> {
 /// Returns whether clients could reach a proxy when the plan was made.
 fn had_entry(run: &Run<'_>) -> bool {
     let (cluster, observation) = (run.context.cluster, run.observation);
-    if cluster.vip().is_some() {
+    if cluster.proxy_vip().is_some() {
         return observation.cluster_state.vip_holder.is_some();
     }
     let unit = NodeRole::Proxy.component().unit();

@@ -19,14 +19,20 @@ use crate::protocol::Response;
 /// How long the replay on a replica may make no progress.
 const STALL_LIMIT: Duration = Duration::from_mins(1);
 
-/// Runs the script `terminate` on every running server. A streaming replica repeats it until it has replayed the leader's WAL.
-pub(super) async fn on_all_servers(run: &Run<'_>, title: &Message, terminate: &str) -> Result<(), ApplyError> {
+/// Runs the script `terminate` on every running server. With `awaits_replay`, a streaming replica repeats it until it has replayed the
+/// leader's WAL.
+pub(super) async fn on_all_servers(
+    run: &Run<'_>,
+    title: &Message,
+    terminate: &str,
+    awaits_replay: bool,
+) -> Result<(), ApplyError> {
     let leader = health::current_leader(run).await?;
     let position = rows(run, run.host(&leader)?, title, postgresql::POSITION_SQL).await?;
     let state = state::query(run).await;
     let on_server = async |host: &Host| {
         // A delayed or broken replica serves no clients, and must not fail the run that repairs it.
-        if !state.streaming.contains(&host.name) {
+        if !awaits_replay || !state.streaming.contains(&host.name) {
             return rows(run, host, title, terminate).await.map(drop);
         }
         // One of the sessions may delay the replay, so each attempt terminates them.

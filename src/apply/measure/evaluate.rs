@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::phases::split;
 use super::recording::{GAP_MS, Recording, join, overlap, overlaps, steady_periods};
-use crate::health::drill::{Measurement, NodeSpan, PooledMeasurement, Span, Timeline};
+use crate::health::drill::{Measurement, NodeSpan, Span, Timeline, WriterMeasurement};
 use crate::protocol::SampledServer;
 
 /// A node whose test commits are further apart does not count as writable in between.
@@ -28,21 +28,14 @@ pub(super) fn evaluate(client: &Recording, recordings: &[Recording], stored: &BT
         all
     };
     let running_as = |role: SampledServer| of_nodes(&|one| one.periods(&one.samples.server, |state| *state == role));
-    let pooled: Vec<i64> = samples.pooled_writes.iter().map(|(time, _)| *time).collect();
-    let rows = || samples.writes.iter().chain(&samples.pooled_writes);
+    let rows = || samples.writes.iter().chain(&samples.pooled_writes).chain(&samples.direct_writes);
     Measurement {
         client: client.node.clone(),
         write_outage_ms: outage.length_ms(),
         // The recorder does not start before a read has succeeded, unless the replica port is not measured.
         read_outage_ms: (!samples.reads.is_empty()).then(|| longest_gap(&samples.reads, span.to_ms).length_ms()),
-        pooled: (!pooled.is_empty()).then(|| PooledMeasurement {
-            write_outage_ms: longest_gap(&pooled, span.to_ms).length_ms(),
-            errors: samples.pooled_errors.iter().filter(|time| **time >= 0).count() as u64,
-            writes: steady_periods(pooled.iter().copied())
-                .into_iter()
-                .filter_map(|period| overlap(period, span))
-                .collect(),
-        }),
+        pooled: further_writer(&samples.pooled_writes, &samples.pooled_errors, span),
+        direct: further_writer(&samples.direct_writes, &samples.direct_errors, span),
         acknowledged_rows: rows().count() as u64,
         lost_rows: rows().filter(|(_, number)| !stored.contains(number)).count() as u64,
         two_writable: two_writable(recordings),
@@ -56,6 +49,16 @@ pub(super) fn evaluate(client: &Recording, recordings: &[Recording], stored: &BT
             vip_holders: of_nodes(&Recording::vip_periods),
         },
     }
+}
+
+/// Evaluates the session through PgBouncer or the one without a proxy. Returns `None` if the client had no such session.
+fn further_writer(writes: &[(i64, u64)], errors: &[i64], span: Span) -> Option<WriterMeasurement> {
+    let times: Vec<i64> = writes.iter().map(|(time, _)| *time).collect();
+    (!times.is_empty()).then(|| WriterMeasurement {
+        write_outage_ms: longest_gap(&times, span.to_ms).length_ms(),
+        errors: errors.iter().filter(|time| **time >= 0).count() as u64,
+        writes: steady_periods(times.iter().copied()).into_iter().filter_map(|period| overlap(period, span)).collect(),
+    })
 }
 
 /// Returns the longest time without a success that ends after the fault. The last one lasts until `end_ms`.

@@ -20,11 +20,23 @@ pub(super) struct Recording {
 impl Recording {
     /// Converts the times of a host. `fault_ms` is the time of the fault on the control machine's clock.
     pub(super) fn new(node: NodeName, mut samples: Samples, offset: Offset, fault_ms: i64) -> Self {
-        let Samples { ended_ms, writes, reads, pooled_writes, pooled_errors, commits, server, member, routes, vip } =
-            &mut samples;
+        let Samples {
+            ended_ms,
+            writes,
+            reads,
+            pooled_writes,
+            pooled_errors,
+            direct_writes,
+            direct_errors,
+            commits,
+            server,
+            member,
+            routes,
+            vip,
+        } = &mut samples;
         let times = std::iter::once(ended_ms)
-            .chain(writes.iter_mut().chain(pooled_writes).map(|(time, _)| time))
-            .chain(reads.iter_mut().chain(pooled_errors))
+            .chain(writes.iter_mut().chain(pooled_writes).chain(direct_writes).map(|(time, _)| time))
+            .chain(reads.iter_mut().chain(pooled_errors).chain(direct_errors))
             .chain(commits.iter_mut().flat_map(|(sent, acknowledged)| [sent, acknowledged]))
             .chain(server.iter_mut().map(|(time, _)| time))
             .chain(member.iter_mut().map(|(time, _)| time))

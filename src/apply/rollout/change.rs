@@ -154,7 +154,9 @@ async fn transfer_duty(
 ) -> Result<Option<ComponentName>, ApplyError> {
     let has_duty = match update.component.role() {
         Some(NodeRole::Voter) => true,
-        Some(NodeRole::Proxy) => run.context.cluster.has_role(node, NodeRole::VipCandidate),
+        Some(NodeRole::Proxy) => {
+            run.context.cluster.proxy_vip().is_some() && run.context.cluster.has_role(node, NodeRole::VipCandidate)
+        }
         _ => false,
     };
     if update.method != Method::Restart || !has_duty {

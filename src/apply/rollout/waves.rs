@@ -20,7 +20,7 @@ fn is_on_a_working_proxy(run: &Run<'_>, action: &Action) -> bool {
     let cluster = run.context.cluster;
     let faults = run.observation.health.iter().filter(|finding| finding.level != Level::Ok);
     let mut subjects = faults.filter_map(|finding| finding.id.split('.').next());
-    action.node().is_some_and(|node| cluster.vip().is_none() || cluster.has_role(node, NodeRole::VipCandidate))
+    action.node().is_some_and(|node| cluster.proxy_vip().is_none() || cluster.has_role(node, NodeRole::VipCandidate))
         && !subjects.any(|subject| matches!(subject, "haproxy" | "pgbouncer" | "vip"))
 }
 

@@ -20,6 +20,7 @@ use crate::cli::{files, help, output};
 /// Options of `connection`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = details())]
+#[expect(clippy::struct_excessive_bools, reason = "these are the flags of a command")]
 pub(crate) struct Connection {
     /// A role in `postgresql.roles` of the inventory
     #[arg(value_name = "ROLE")]
@@ -36,6 +37,9 @@ pub(crate) struct Connection {
     /// Connect through PgBouncer
     #[arg(long)]
     pooled: bool,
+    /// Connect to the leader without a proxy (default if the VIP follows the leader)
+    #[arg(long, conflicts_with_all = ["replica", "route", "pooled"])]
+    direct: bool,
     /// Include the password of the role
     #[arg(long)]
     with_password: bool,
@@ -83,16 +87,17 @@ pub(crate) fn run(context: &Context, verb: &Connection) -> Result<ExitCode, Fail
     }
     let mut cluster = context.cluster()?;
     let user = login_role(&cluster, &verb.role)?;
-    let port = match &verb.route {
-        Some(name) => route_port(&cluster, name)?,
-        None => cluster.port(endpoint(&cluster, verb)?),
+    let (port, is_direct) = match &verb.route {
+        Some(name) => (route_port(&cluster, name)?, false),
+        None => endpoint(&cluster, verb).map(|endpoint| (cluster.port(endpoint), endpoint == Endpoint::Postgresql))?,
     };
     let database = database(context, &cluster, &user, verb.database.as_ref())?;
     // With `--ca-file`, the command also works for a user who has no access to the secrets.
     let needs_secrets = verb.with_password || (cluster.tls != Tls::Off && verb.ca_file.is_none());
     let secrets = if needs_secrets { context.checked_secrets(&mut cluster)? } else { Secrets::default() };
     let settings = ClientSettings {
-        hosts: cluster.client_hosts(),
+        hosts: if is_direct { cluster.direct_hosts() } else { cluster.client_hosts() },
+        finds_primary: is_direct && cluster.leader_vip().is_none(),
         port,
         password: secrets.get(&SecretName::Role(user.to_string())).filter(|_| verb.with_password).cloned(),
         tls: tls(context, &cluster, &secrets, verb.ca_file.as_deref())?,
@@ -158,6 +163,11 @@ fn route_port(cluster: &Cluster, name: &str) -> Result<u16, Failure> {
 fn endpoint(cluster: &Cluster, verb: &Connection) -> Result<Endpoint, Failure> {
     let replicates = cluster.postgresql.roles.iter().any(|role| role.name.as_str() == verb.role && role.replication);
     match (verb.pooled, verb.replica) {
+        (false, false) if verb.direct && !cluster.has_direct_clients() => Err(Failure::usage(
+            msg!("the cluster accepts no direct connections"),
+            msg!("Omit `--direct`, or set `postgresql.direct_from` in the inventory and run `quorate apply`."),
+        )),
+        (false, false) if verb.direct || cluster.leader_vip().is_some() => Ok(Endpoint::Postgresql),
         (false, false) => Ok(Endpoint::Primary),
         (false, true) => Ok(Endpoint::Replicas),
         (true, _) if !cluster.has_endpoint(Endpoint::PooledPrimary) => Err(Failure::usage(

@@ -97,7 +97,13 @@ fn vip(text: &str, hosts: &Hosts) -> Result<EntryAddress, Message> {
         // The inventory gets only the name, which is resolved when the inventory is validated.
         Host::Name(name) => (Ipv4Addr::UNSPECIFIED.into(), Some(name)),
     };
-    Ok(EntryAddress::Vip(Vip { address, name, prefix: None, interface: None }))
+    Ok(EntryAddress::Vip(Vip {
+        address,
+        name,
+        prefix: None,
+        interface: None,
+        follows: quorate::cluster::Follows::Proxy,
+    }))
 }
 
 fn balancer(text: &str) -> Result<EntryAddress, Message> {

@@ -158,8 +158,10 @@ impl Cluster {
         rules.push(rule("host", "all", SUPERUSER, Some(everywhere), "reject"));
         rules.push(rule("local", "all", "all", None, method));
         // Clients of HAProxy have the address of a proxy.
-        let nodes = self.connecting_nodes();
-        rules.extend(nodes.map(|(_, network)| rule("host", "all", "all", Some(&network), method)));
+        let nodes = self.connecting_nodes().map(|(_, network)| network).chain(self.leader_vip_network());
+        let direct = self.postgresql.direct_from.iter().filter_map(|text| Network::parse(text));
+        let networks = nodes.chain(direct.map(|network| network.to_string()));
+        rules.extend(networks.map(|network| rule("host", "all", "all", Some(&network), method)));
         if self.enforces(tls) {
             for rule in rules.iter_mut().filter(|rule| rule.kind == "host" && !rule.rejects()) {
                 "hostssl".clone_into(&mut rule.kind);
@@ -205,6 +207,10 @@ impl Cluster {
                 rules.push(rule(kind, "postgres", POOLER_ROLE, Some(&network), "scram-sha-256"));
             }
         }
+        rules.extend(self.leader_vip_network().map(|vip| rule(kind, "postgres", PROBE_ROLE, Some(&vip), method)));
+        // For that VIP, PostgreSQL listens on all addresses. A rule for `all` must not open the loopback address too.
+        let loopback = if self.is_ipv6() { "::1/128" } else { "127.0.0.0/8" };
+        rules.extend(self.leader_vip().map(|_| rule("host", "all,replication", "all", Some(loopback), "reject")));
         if self.has_pooler() {
             rules.push(rule("host", "all", POOLER_ROLE, Some("all"), "reject"));
         }
@@ -213,6 +219,11 @@ impl Cluster {
             rules.push(rule("host", "all,replication", &OWN_ROLES.join(","), Some("all"), "reject"));
         }
         rules
+    }
+
+    /// Returns the VIP that follows the leader, as a network. It can be the source of the leader's own connections to it.
+    fn leader_vip_network(&self) -> Option<String> {
+        self.leader_vip().map(|vip| super::Network::host(vip.address).to_string())
     }
 
     /// Returns the nodes that connect to PostgreSQL, each with its address as a network: the database nodes and the proxies of both sites.

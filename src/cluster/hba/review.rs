@@ -26,6 +26,8 @@ pub enum Fault {
     DependsOnNode,
     /// Through HAProxy, its clients authenticate with the method of another rule.
     OtherMethod,
+    /// It restricts the clients of HAProxy, while the default rule accepts the same login from `postgresql.direct_from`.
+    SkipsDirectClients,
     /// It rejects clients that are accepted through HAProxy.
     NotRejected,
     /// It accepts clients that are rejected through HAProxy.
@@ -70,7 +72,7 @@ pub fn review(cluster: &Cluster) -> BTreeMap<usize, Problem> {
         local: other_databases.map(|node| node.address).collect(),
         has_tls: cluster.tls != Tls::Off || cluster.gives("ssl"),
         allowed: networks(cluster.allowed_clients()),
-        direct: networks(&cluster.firewall.allow_from),
+        direct: networks(&[cluster.postgresql.direct_from.clone(), cluster.firewall.allow_from.clone()].concat()),
         first_pattern: None,
         used: BTreeSet::new(),
         reachable: BTreeSet::new(),
@@ -106,7 +108,7 @@ struct Review<'a> {
     has_tls: bool,
     /// `haproxy.allow_from`.
     allowed: Vec<Network>,
-    /// `firewall.allow_from`: clients that are meant to connect to PostgreSQL directly.
+    /// `postgresql.direct_from` and `firewall.allow_from`: clients that are meant to connect to PostgreSQL directly.
     direct: Vec<Network>,
     /// The first rule that may match more connections of HAProxy than the inventory shows. Results after it are not certain.
     first_pattern: Option<usize>,
@@ -122,7 +124,8 @@ impl<'a> Review<'a> {
         let candidates = self.table.candidates(login);
         let mut clients: BTreeSet<Client> = candidates.clients(logins).cloned().collect();
         let listed = self.allowed.iter().take(64).flat_map(|network| network.bounds());
-        clients.extend(listed.chain(self.nodes.iter().copied().map(next_address)).map(Client::Address));
+        let direct = self.direct.iter().take(self.cluster.postgresql.direct_from.len()).map(|network| network.start());
+        clients.extend(listed.chain(direct).chain(self.nodes.iter().copied().map(next_address)).map(Client::Address));
         let is_node = |address: &IpAddr| self.nodes.contains(address) || self.local.contains(address);
         clients.retain(|client| !matches!(client, Client::Address(address) if is_node(address)));
         self.used.extend(candidates.first_match(&Client::Socket, false));
@@ -170,6 +173,15 @@ impl<'a> Review<'a> {
             let (admitted, direct) = (self.proxy_admits(client), self.is_direct(client));
             if admitted || direct {
                 self.reachable.extend(stated);
+            }
+            if let Some(default) =
+                self.method(candidates.first_match(client, tls)).filter(|_| direct && stated.is_none())
+            {
+                for &actual in proxied.iter().flatten() {
+                    if self.method(Some(actual)).is_none_or(|method| ![default, "md5"].contains(&method)) {
+                        self.report(actual, Fault::SkipsDirectClients, true, None);
+                    }
+                }
             }
             if !admitted {
                 continue;

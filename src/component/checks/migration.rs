@@ -12,7 +12,8 @@ pub const ID: &str = "migration.replication";
 pub(super) const KINDS: &[FindingKind] = &[FindingKind::new(ID).ends(ClearedBy::Never)];
 
 /// The findings that need a primary. They do not apply before the cutover.
-pub const NEED_A_PRIMARY: [&str; 4] = ["sql.write", pgbouncer::LOGIN, pgbouncer::WAITING, pgbouncer::WRITE];
+pub const NEED_A_PRIMARY: [&str; 5] =
+    ["sql.write", crate::component::keepalived::DIRECT_WRITE, pgbouncer::LOGIN, pgbouncer::WAITING, pgbouncer::WRITE];
 
 pub(in crate::component) const fn sql(cluster: &Cluster) -> &'static str {
     if cluster.migrate.is_some() { include_str!("migration.sql") } else { "" }

@@ -64,7 +64,7 @@ impl Render for Firewalld {
             pooler_ports: if node.node.has_pooler { pgbouncer::ports(cluster) } else { Vec::new() },
         };
         let text = templates.render("firewalld/quorate.xml", &policy)?;
-        policy.openings.check_monitors("firewalld/quorate.xml", &text)?;
+        policy.openings.check_sources("firewalld/quorate.xml", &text)?;
         pgbouncer::check_template("firewalld/quorate.xml", "pooler_ports", &text, &policy.pooler_ports)?;
         if node.node.runs(ComponentName::Haproxy) {
             super::haproxy::check_route_ports(cluster, "firewalld/quorate.xml", "route_ports", &text)?;

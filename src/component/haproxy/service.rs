@@ -48,7 +48,7 @@ impl ServiceStatus for Haproxy {
 
     fn failure_tolerance(&self, cluster: &Cluster, answers: &Answers<'_>, _: &ClusterState) -> Option<(i64, Phrase)> {
         // With a VIP, clients also need keepalived, whose count includes the state of HAProxy.
-        if cluster.vip().is_some() {
+        if cluster.proxy_vip().is_some() {
             return None;
         }
         let proxies = with_role(cluster, answers, NodeRole::Proxy);

@@ -66,7 +66,7 @@ pub(super) fn judge(cluster: &Cluster, answers: &Answers<'_>) -> Option<Finding>
             }
         }
         // Without a VIP, clients can use any proxy.
-        entry_is_full |= is_essential && cluster.vip().is_none() && full_proxies == cluster.proxies().count();
+        entry_is_full |= is_essential && cluster.proxy_vip().is_none() && full_proxies == cluster.proxies().count();
         clients.push(msg!("{sessions} on port {port_number}"));
     }
     if !full.is_empty() {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
-use super::route;
-use crate::cluster::{Cluster, ComponentName, Node, NodeName, NodeRole};
+use super::{leader, route};
+use crate::cluster::{Cluster, Node, NodeName, NodeRole};
 use crate::component::{ClearedBy, FindingKind, Names, parts};
 use crate::health::{Answers, Claimants, Evidence, Finding, Probe, QueryResult, Scope};
 use crate::message::msg;
@@ -14,10 +14,12 @@ const REACHABLE: &str = "vip.reachable";
 
 pub(super) const KINDS: &[FindingKind] = &[
     FindingKind::new("vip.holder").shows_silence().names(Names::Nobody).ends(ClearedBy::ByItself),
+    FindingKind::new(leader::HOLDS_VIP).ends(ClearedBy::ByItself),
     FindingKind::new("vip.claimants").ends(ClearedBy::Never),
     FindingKind::new(REACHABLE).ends(ClearedBy::ByItself).external(),
     FindingKind::new("sql.write").ends(ClearedBy::ByItself),
     FindingKind::new("sql.read").ends(ClearedBy::ByItself),
+    FindingKind::new(route::DIRECT_WRITE).ends(ClearedBy::ByItself),
 ];
 
 pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -28,10 +30,12 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Some(vip) = cluster.vip() {
         findings.push(holder(cluster, answers, vip.address));
+        findings.extend(leader::finding(evidence));
         findings.extend(claimants(cluster, answers, vip.address));
         findings.extend(reachable(cluster, answers, vip.address));
     }
     findings.extend(route::sql(evidence));
+    findings.extend(route::direct(evidence));
     findings
 }
 
@@ -43,7 +47,11 @@ fn holder(cluster: &Cluster, answers: &Answers<'_>, address: IpAddr) -> Finding 
     let says = |name: &NodeName| answers.get(name).is_some_and(|probe| probe.vip.ok().is_some());
     let unknown: Vec<&str> =
         cluster.vip_candidates().map(|node| &node.name).filter(|name| !says(name)).map(NodeName::as_str).collect();
-    let ask = if cluster.vip_candidates().count() == cluster.nodes.len() {
+    let ask = if cluster.leader_vip().is_some() {
+        msg!(
+            "Only the leader can hold the VIP. Run `quorate status` to see the leader, and whether keepalived is running on it."
+        )
+    } else if cluster.vip_candidates().count() == cluster.nodes.len() {
         msg!(
             "Run `systemctl status keepalived haproxy --no-pager` on each node. A node can hold the VIP only while both services are running."
         )
@@ -81,7 +89,7 @@ fn holder(cluster: &Cluster, answers: &Answers<'_>, address: IpAddr) -> Finding 
 /// Returns whether a node has the VIP although its keepalived is stopped by a signal, or is not the master.
 fn keeps_vip_without_keepalived(probe: &Probe) -> bool {
     let Some(QueryResult::Ok(runtime)) = &probe.runtime else { return false };
-    let is_stopped = runtime.stopped.iter().any(|process| process.service == ComponentName::Keepalived.as_str());
+    let is_stopped = leader::is_frozen(probe);
     probe.vip.ok() == Some(&true) && (is_stopped || runtime.vrrp.as_ref().is_some_and(|vrrp| vrrp.state != "MASTER"))
 }
 
@@ -125,7 +133,8 @@ fn claimants(cluster: &Cluster, answers: &Answers<'_>, address: IpAddr) -> Optio
 fn reachable(cluster: &Cluster, answers: &Answers<'_>, vip: IpAddr) -> Option<Finding> {
     let mut holders = answers.iter().filter(|(_, probe)| probe.vip.ok() == Some(&true));
     // Other findings report a missing holder, a second holder, and a stopped HAProxy.
-    let (holder, _) = holders.next().filter(|(_, probe)| probe.haproxy.ok().is_some() && holders.next().is_none())?;
+    let listens = |probe: &Probe| cluster.leader_vip().is_some() || probe.haproxy.ok().is_some();
+    let (holder, _) = holders.next().filter(|(_, probe)| listens(probe) && holders.next().is_none())?;
     let (mut reached, mut failed, mut reason) = (Vec::new(), Vec::new(), "");
     for (name, probe) in answers {
         match &probe.vip_reached {
@@ -137,7 +146,7 @@ fn reachable(cluster: &Cluster, answers: &Answers<'_>, vip: IpAddr) -> Option<Fi
             _ => {}
         }
     }
-    let address = SocketAddr::new(vip, cluster.haproxy.primary_port);
+    let address = SocketAddr::new(vip, cluster.vip_port());
     if failed.is_empty() {
         let text = msg!(
             "the VIP {address} on {holder} is reachable from {nodes}",

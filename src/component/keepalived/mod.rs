@@ -1,6 +1,7 @@
 //! keepalived: who holds the VIP, its check of HAProxy, its unit, its program.
 
 mod health;
+mod leader;
 mod peers;
 mod preflight;
 mod releases;
@@ -13,7 +14,9 @@ use std::net::IpAddr;
 
 use serde::Serialize;
 
+pub use leader::SCRIPT as LEADER_SCRIPT;
 pub use peers::{dedicated_peers, unicast_peers};
+pub use route::DIRECT_WRITE;
 
 use self::scripts::Script;
 use crate::cluster::{Cluster, ComponentName, Daemon, InstallMethod, Interface, NodeName, Preset, Version};
@@ -22,12 +25,12 @@ use crate::component::firewall::Traffic;
 use crate::component::haproxy::STOP_FILE;
 use crate::component::inputs::{NodeInputs, RenderError};
 use crate::component::parts::{self, directory};
-use crate::component::routing::{Routing, Step, StepRequest};
+use crate::component::routing::{Event, Routing, Step, StepRequest, StopOf};
 use crate::component::templates::{TemplateError, Templates, embedded};
 use crate::component::traits::{Health, HostChecks, Render, Rollout};
 use crate::component::{Build, ChangeKind, Component, HealthWait, KeepsRunning, PreflightHost, Source, pgbouncer};
 use crate::health::{Answers, ClusterState, Evidence, Finding, Scope};
-use crate::message::phrase;
+use crate::message::{Message, msg, phrase};
 use crate::platform::Platform;
 
 /// Where keepalived's configuration lies.
@@ -52,6 +55,7 @@ pub(super) static COMPONENT: Component = Component {
         "keepalived/networkd.conf",
         "keepalived/quorate-check",
         "keepalived/quorate-check-leader",
+        "keepalived/quorate-follow-leader.py",
         "keepalived/quorate-release",
         "keepalived/quorate-vip-guard"
     ],
@@ -80,6 +84,7 @@ impl Render for Keepalived {
             priority: priority(rank, candidates),
             advert_interval: cluster.timings.advert_interval,
             fast_check,
+            follows_leader: cluster.leader_vip().is_some(),
             stop_file: tracks_stop_file(node).then_some(STOP_FILE),
             address: node.node.address,
             peers: peers::addresses(cluster, node.node),
@@ -124,8 +129,6 @@ impl Render for Keepalived {
                 folder,
             ],
             files: vec![
-                helper("quorate-check")?,
-                helper("quorate-check-leader")?,
                 helper("quorate-release")?,
                 file(
                     CONFIGURATION,
@@ -140,6 +143,12 @@ impl Render for Keepalived {
             services: vec![Service::of(ComponentName::Keepalived)],
             ..DesiredNode::default()
         };
+        let checks = if configuration.follows_leader {
+            vec![leader::check_script(node, templates)?]
+        } else {
+            vec![helper("quorate-check")?, helper("quorate-check-leader")?]
+        };
+        desired.files.splice(..0, checks);
         check_scripts(cluster, &desired)?;
         add_host_files(node, templates, &configuration, &mut desired)?;
         Ok(desired)
@@ -160,7 +169,7 @@ impl Render for Keepalived {
 /// of HAProxy, and `SELinux` does not allow a packaged keepalived to read the file.
 fn tracks_stop_file(node: &NodeInputs<'_>) -> bool {
     let is_confined = node.method(Daemon::Keepalived) == InstallMethod::Package && node.facts.selinux;
-    node.inputs.cluster.vip_candidates().count() > 1 && !is_confined
+    node.inputs.cluster.proxy_vip().is_some() && node.inputs.cluster.vip_candidates().count() > 1 && !is_confined
 }
 
 /// Adds the files that only some hosts need: the guard on a node without etcd, and the drop-in for systemd-networkd.
@@ -196,8 +205,14 @@ fn check_scripts(cluster: &Cluster, desired: &DesiredNode) -> Result<(), RenderE
             "route_ports",
             release.content.expose(),
         )?;
+        if cluster.leader_vip().is_some()
+            && !release.content.expose().contains(&format!(":{}", cluster.postgresql.port))
+        {
+            let (name, variable) = ("keepalived/quorate-release", "direct_port");
+            return Err(TemplateError::Ignores { name, key: "vip.follows", variable }.into());
+        }
     }
-    if let Some(check) = desired.files.first() {
+    if let Some(check) = desired.files.iter().find(|file| file.path.ends_with("/quorate-check")) {
         pgbouncer::check_template(
             "keepalived/quorate-check",
             "pooler_port_files",
@@ -214,12 +229,18 @@ impl Rollout for Keepalived {
     }
 
     fn gate_after_change(&self, _: ChangeKind) -> HealthWait {
-        HealthWait::new(phrase!("exactly one node to hold the VIP"), Scope::Everything, &["vip.holder", "units"], 30)
+        HealthWait::new(
+            phrase!("exactly one node to hold the VIP"),
+            Scope::Everything,
+            &["vip.holder", leader::HOLDS_VIP, "units"],
+            30,
+        )
     }
 }
 
 impl Health for Keepalived {
-    fn fill_state(&self, _: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
+    fn fill_state(&self, cluster: &Cluster, answers: &Answers<'_>, cluster_state: &mut ClusterState) {
+        cluster_state.cannot_take_vip = leader::without_keepalived(cluster, answers);
         let mut holders = answers.iter().filter(|(_, probe)| probe.vip.ok() == Some(&true));
         cluster_state.vip_holder = match (holders.next(), holders.next()) {
             (Some((name, _)), None) => Some((*name).clone()),
@@ -248,9 +269,16 @@ impl Routing for Keepalived {
         Vec::new()
     }
 
-    /// The VIP stays where it is in a change of leader, because every proxy reaches the new one.
+    /// keepalived needs no request. A VIP on a proxy stays there, and the check of the leader moves one that follows it.
     fn request(&self, _: &Cluster, _: Step<'_>) -> Option<StepRequest> {
         None
+    }
+
+    fn effects(&self, cluster: &Cluster, event: Event) -> Vec<Message> {
+        let moves = cluster.leader_vip().is_some() && event == Event::Stop(StopOf::Leader);
+        Vec::from_iter(
+            moves.then(|| msg!("the VIP follows a new leader, which terminates the sessions through it on every port")),
+        )
     }
 
     fn holds_entry_address(&self) -> bool {
@@ -265,6 +293,7 @@ pub const SCRIPT_USER: &str = "keepalived_script";
 const PROTOCOLS: &str = "/etc/iproute2/rt_addrprotos.d/keepalived.conf";
 
 #[derive(Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "these are the variables of a template")]
 struct Configuration<'a> {
     cluster: &'a str,
     node: &'a NodeName,
@@ -274,6 +303,7 @@ struct Configuration<'a> {
     advert_interval: u32,
     /// Whether the VIP is released within a second after HAProxy has stopped.
     fast_check: bool,
+    follows_leader: bool,
     /// The file that makes keepalived release the VIP as soon as HAProxy has stopped.
     stop_file: Option<&'static str>,
     address: IpAddr,
@@ -291,6 +321,9 @@ impl Configuration<'_> {
     fn render(&self, templates: &Templates) -> Result<String, TemplateError> {
         const TEMPLATE: &str = "keepalived/keepalived.conf";
         let text = templates.render(TEMPLATE, self)?;
+        if self.follows_leader && !text.contains(leader::SCRIPT) {
+            return Err(TemplateError::Ignores { name: TEMPLATE, key: "vip.follows", variable: "follows_leader" });
+        }
         // keepalived sets `preferred_lft 0` by default only for a /128.
         if self.ipv6 && !text.contains(" preferred_lft 0") && !text.contains(&format!("{}/128", self.vip)) {
             return Err(TemplateError::OnlyIpv4 { name: TEMPLATE });

@@ -8,13 +8,16 @@ use crate::component::haproxy;
 use crate::health::{Evidence, Finding, QueryResult, Sql};
 use crate::message::msg;
 
+/// The id of the finding about the test write without a proxy.
+pub const DIRECT_WRITE: &str = "direct.write";
+
 /// Returns the tested hosts with a port, in the form of a libpq host list.
-fn entry_address(cluster: &Cluster, port: u16) -> String {
+fn host_list(hosts: &[String], port: u16) -> String {
     let with_port = |host: &String| match host.parse() {
         Ok(address) => SocketAddr::new(address, port).to_string(),
         Err(_) => format!("{host}:{port}"),
     };
-    cluster.entry_addresses().iter().map(with_port).collect::<Vec<_>>().join(",")
+    hosts.iter().map(with_port).collect::<Vec<_>>().join(",")
 }
 
 pub(super) fn sql(evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -22,7 +25,7 @@ pub(super) fn sql(evidence: &Evidence<'_>) -> Vec<Finding> {
     let Evidence { cluster, answers, leader, is_standby, .. } = *evidence;
     let tried = || answers.iter().filter_map(|(name, probe)| Some((*name, probe.sql.as_ref()?)));
     let Some((_, told)) = tried().find(|(_, told)| told.ok().is_some()).or_else(|| tried().next()) else {
-        let text = if cluster.vip().is_some() {
+        let text = if cluster.proxy_vip().is_some() {
             msg!("writes through the VIP were not tested: the host that runs the test did not respond")
         } else {
             msg!("writes through HAProxy were not tested: the host that runs the test did not respond")
@@ -33,7 +36,7 @@ pub(super) fn sql(evidence: &Evidence<'_>) -> Vec<Finding> {
         ];
     };
     let address_of = |name: &NodeName| cluster.node(name).filter(|_| !is_standby).map(|node| node.address);
-    let address = entry_address(cluster, cluster.haproxy.primary_port);
+    let address = host_list(&cluster.entry_addresses(), cluster.haproxy.primary_port);
     let sql = match told {
         QueryResult::Ok(sql) => sql,
         QueryResult::Error(error) => {
@@ -58,6 +61,25 @@ pub(super) fn sql(evidence: &Evidence<'_>) -> Vec<Finding> {
     [write, read(cluster, sql, leader)].into_iter().chain(haproxy::route_logins(evidence, sql)).collect()
 }
 
+/// Reports the test write to PostgreSQL's own port. `sql.write` reports a test that has not run.
+pub(super) fn direct(evidence: &Evidence<'_>) -> Option<Finding> {
+    let cluster = evidence.cluster;
+    let results = evidence.answers.values().filter_map(|probe| probe.direct_sql.as_ref());
+    let address = host_list(&cluster.direct_addresses(), cluster.postgresql.port);
+    Some(match results.min_by_key(|result| result.ok().is_none())? {
+        QueryResult::Ok(sql) => {
+            let took = sql.write_ms.unwrap_or_default();
+            Finding::ok(DIRECT_WRITE, "cluster", msg!("a test row was written directly to {address} in {took} ms"))
+        }
+        QueryResult::Error(error) => {
+            let hint = hints::refusal(error).unwrap_or_else(|| {
+                msg!("Resolve the other reported problems first. If there are none, check the firewalls between the nodes.")
+            });
+            Finding::down(DIRECT_WRITE, "cluster", msg!("could not write directly to {address}: {error}")).remedy(hint)
+        }
+    })
+}
+
 /// Returns the name of the node with that address, or the address if there is none.
 fn name_of(cluster: &Cluster, address: &str) -> String {
     let node =
@@ -67,7 +89,7 @@ fn name_of(cluster: &Cluster, address: &str) -> String {
 
 fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
     const ID: &str = "sql.read";
-    let address = entry_address(cluster, cluster.haproxy.replica_port);
+    let address = host_list(&cluster.entry_addresses(), cluster.haproxy.replica_port);
     let degraded =
         |fault: &str, text| Finding::degraded(ID, "cluster", text).with_faults([fault]).remedy(hints::routes(cluster));
     let replicas: Vec<&NodeName> =
@@ -87,7 +109,7 @@ fn read(cluster: &Cluster, sql: &Sql, leader: Option<&NodeName>) -> Finding {
             .remedy(hints::failure(cluster, error));
     }
     let Some(server) = &sql.replica else {
-        let text = if cluster.vip().is_some() {
+        let text = if cluster.proxy_vip().is_some() {
             msg!("reads through the VIP were not tested, because the test write failed")
         } else {
             msg!("reads through HAProxy were not tested, because the test write failed")

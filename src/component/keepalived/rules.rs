@@ -22,7 +22,12 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         "keepalived.together",
         File(CONFIGURATION),
-        &["vrrp_instance virtual_router_id", "vrrp_instance advert_int", "vrrp_instance authentication"],
+        &[
+            "vrrp_instance virtual_router_id",
+            "vrrp_instance advert_int",
+            "vrrp_instance authentication",
+            "vrrp_instance version",
+        ],
         ReloadTogether,
         noticed(phrase!("the VIP may move to another node once, which terminates the sessions through it")),
     ),

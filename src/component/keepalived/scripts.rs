@@ -15,6 +15,8 @@ pub(super) struct Script {
     primary_port: u16,
     replica_port: u16,
     route_ports: Vec<u16>,
+    /// PostgreSQL's port, if the VIP follows the leader.
+    direct_port: Option<u16>,
     stats_port: u16,
     monitor_uri: &'static str,
     leader_uri: &'static str,
@@ -40,6 +42,7 @@ impl Script {
             ipv6: cluster.is_ipv6(),
             primary_port: cluster.haproxy.primary_port,
             replica_port: cluster.haproxy.replica_port,
+            direct_port: cluster.leader_vip().map(|_| cluster.postgresql.port),
             route_ports: cluster.route_ports(),
             stats_port: cluster.haproxy.stats_port,
             monitor_uri: MONITOR_URI,

@@ -31,8 +31,16 @@ impl ServiceStatus for Keepalived {
         ServiceState::well(if probe.vip.ok() == Some(&true) { "VIP" } else { "ok" })
     }
 
-    fn failure_tolerance(&self, cluster: &Cluster, answers: &Answers<'_>, _: &ClusterState) -> Option<(i64, Phrase)> {
-        cluster.vip()?;
+    fn failure_tolerance(
+        &self,
+        cluster: &Cluster,
+        answers: &Answers<'_>,
+        state: &ClusterState,
+    ) -> Option<(i64, Phrase)> {
+        if !state.cannot_take_vip.is_empty() {
+            return Some((0, phrase!("a database node could not hold the VIP as the leader")));
+        }
+        cluster.proxy_vip()?;
         let answers = with_role(cluster, answers, NodeRole::VipCandidate);
         let holds = |probe: &&&Probe| {
             let unit = probe.units.ok().and_then(|units| units.get(&ComponentName::Keepalived.unit()));

@@ -68,7 +68,7 @@ impl Render for Nftables {
         };
         let check = Check { argv: ["nft", "-c", "-f", "{}"].map(str::to_owned).to_vec(), user: None, keep_name: false };
         let table = file(TABLE, "firewall.nft", Some(check))?;
-        context.openings.check_monitors("nftables/firewall.nft", table.content.expose())?;
+        context.openings.check_sources("nftables/firewall.nft", table.content.expose())?;
         Ok(DesiredNode {
             packages: vec!["nftables".to_owned()],
             directories: vec![

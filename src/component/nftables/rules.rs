@@ -7,7 +7,7 @@ use crate::component::rules::{Effect, NOTHING, Rule, noticed, rule};
 use crate::message::phrase;
 
 const CLOSES: Effect = noticed(phrase!(
-    "existing connections stay open; only the nodes and `firewall.allow_from` can open new connections to etcd, Patroni and PostgreSQL's own port"
+    "existing connections stay open; only the nodes and `firewall.allow_from` can open new connections to etcd, Patroni and PostgreSQL's own port, which also accepts `postgresql.direct_from`"
 ));
 
 /// The rows, the narrow ones before the wide ones.

@@ -175,7 +175,11 @@ pub(super) fn configuration(node: &NodeInputs, templates: &Templates, section: &
         etcd_username: DCS_USER,
         etcd_password: etcd::has_users(node).then(|| inputs.secret(&SecretName::Dcs)).transpose()?,
         etcd_hosts: cluster.voters().map(|node| cluster.address(Endpoint::EtcdClient, node)).collect(),
-        postgresql_listen: at(Endpoint::Postgresql),
+        postgresql_listen: match cluster.leader_vip() {
+            // PostgreSQL binds its addresses at its start, when the node does not have the VIP.
+            Some(_) => format!("{}:{}", if cluster.is_ipv6() { "[::]" } else { "0.0.0.0" }, cluster.postgresql.port),
+            None => at(Endpoint::Postgresql),
+        },
         postgresql_address: at(Endpoint::Postgresql),
         data_dir: node.postgresql_data_dir(),
         bin_dir: node.postgresql_bin_dir(),

@@ -38,6 +38,7 @@ pub use health::REPLICAS;
 pub use own::{LocalStatus, NEAR, own};
 pub use rejoin::{LAG, REJOIN, lagging};
 pub use restart::restart_command;
+pub use rules::LISTENS_EVERYWHERE;
 pub use scripts::{RUNTIME, SENDER_TIMEOUT, has_short_replication_timeout, restore_command};
 pub use settings::{dcs, same, shows_what_it_demands};
 pub use slots::ignored_slots;

@@ -14,6 +14,9 @@ use crate::component::rules::{
 };
 use crate::message::phrase;
 
+/// The id of the rule for the change to the wildcard address.
+pub const LISTENS_EVERYWHERE: &str = "patroni.wildcard";
+
 /// Where the unit lies.
 const UNIT: &str = "/etc/systemd/system/patroni.service";
 /// The effect of a restart of Patroni.
@@ -40,6 +43,15 @@ pub(super) const RULES: &[Rule] = &[
             "local tools that connect to 127.0.0.1 must use the node's address or the Unix socket instead"
         )),
     ),
+    rule(LISTENS_EVERYWHERE, File(CONFIGURATION), &["postgresql.listen everywhere"], Reload, noticed(phrase!("PostgreSQL listens on all addresses of each host; the firewall and pg_hba.conf decide which clients can connect"))),
+    rule(
+        "patroni.own_address",
+        File(CONFIGURATION),
+        &["postgresql.listen own-address"],
+        Reload,
+        noticed(phrase!("PostgreSQL listens only on each node's own address, so direct clients of the VIP need a new connection string")),
+    )
+    .clients(ClientEffect::MustChange),
     rule(
         "patroni.addresses",
         File(CONFIGURATION),

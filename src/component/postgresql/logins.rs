@@ -143,9 +143,13 @@ pub fn explain_symptoms(evidence: &Evidence<'_>, findings: &mut [Finding]) {
             let text = msg!("PgBouncer was not tested: {cause}");
             *finding = Finding::degraded(finding.id, &finding.subject, text)
                 .remedy(msg!("Run `quorate apply` to repair the role."));
+        } else if let Some(cause) = probe.as_ref().filter(|_| finding.id == crate::component::keepalived::DIRECT_WRITE)
+        {
+            *finding = Finding::degraded(finding.id, "cluster", msg!("direct writes were not tested: {cause}"))
+                .remedy(msg!("Run `quorate apply` to repair the role."));
         } else if let Some(cause) = probe.as_ref().filter(|_| finding.id == "sql.write") {
             // Applications have other roles, so this does not show that they are down.
-            let text = if evidence.cluster.vip().is_some() {
+            let text = if evidence.cluster.proxy_vip().is_some() {
                 msg!("writes through the VIP were not tested: {cause}")
             } else {
                 msg!("writes through HAProxy were not tested: {cause}")

@@ -63,7 +63,7 @@ impl Render for Ufw {
             })
         };
         let script = file(SCRIPT, "ufw/ufw")?;
-        context.openings.check_monitors("ufw/ufw", script.content.expose())?;
+        context.openings.check_sources("ufw/ufw", script.content.expose())?;
         Ok(DesiredNode {
             directories: ["/etc/quorate", "/etc/systemd/system/multi-user.target.d"]
                 .map(|path| directory(path, "root", "root", 0o755))

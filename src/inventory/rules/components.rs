@@ -174,7 +174,7 @@ fn connections(context: &mut Context<'_>) {
                 available = slots - reserved
             ));
         context.report(problem);
-    } else if context.cluster.vip().is_none() && context.known(&["nodes"]) {
+    } else if context.cluster.proxy_vip().is_none() && context.known(&["nodes"]) {
         shared_connections(context, server, slots - reserved);
     }
 }

@@ -9,6 +9,7 @@ mod bucket;
 mod certificate;
 mod components;
 mod databases;
+mod direct;
 mod entry;
 mod extensions;
 mod grants;
@@ -87,6 +88,7 @@ pub(super) fn check(root: &Value, cluster: &Cluster, refused: &BTreeSet<String>,
         roles::check,
         nodes::check,
         entry::check,
+        direct::check,
         network::check,
         ports::check,
         monitoring::check,

@@ -102,7 +102,7 @@ fn zone_risks(cluster: &Cluster) -> Vec<Message> {
     if !zones.is_empty() && !without.is_empty() {
         risks.push(msg!("these nodes have no zone: {nodes}", nodes = without.join(", ")));
     }
-    let entry = if cluster.vip().is_some() { NodeRole::VipCandidate } else { NodeRole::Proxy };
+    let entry = cluster.entry_role();
     for zone in zones.into_keys() {
         let others = |role| cluster.with_role(role).filter(move |node| node.zone.as_ref() != Some(zone));
         if others(NodeRole::Voter).count() < cluster.quorum() {

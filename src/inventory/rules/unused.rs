@@ -61,6 +61,7 @@ fn cause(context: &Context<'_>, written: &Written<'_>) -> Option<Cause> {
         "monitoring.postgres_exporter_port" if !cluster.has_postgres_exporter() => {
             Cause::Without("monitoring.postgres_exporter")
         }
+        "timings.advert_interval" if cluster.leader_vip().is_some() => with("follows: leader"),
         "etcd.auth" if cluster.tls == Tls::Off => with("tls: off"),
         "firewall.allow_from" if cluster.firewall.mode == Some(FirewallMode::Leave) => with("mode: leave"),
         "haproxy.routes[].fallback" if read(Some(written.section), "to") == Some(Readers::Any) => with("to: any"),

@@ -8,8 +8,8 @@ use super::kind::{Doc, Field, Kind, choice, keys, optional, required, section};
 use super::secrets::SECRETS;
 use crate::cluster::settings::{Etcd, Haproxy, Keepalived, Patroni};
 use crate::cluster::{
-    Artifacts, Backup, Durability, Firewall, FirewallMode, Migration, Monitoring, Node, Pgbouncer, Postgresql, Preset,
-    Site, Ssh, Sudo, Timings, Tls, Vip,
+    Artifacts, Backup, Durability, Firewall, FirewallMode, Follows, Migration, Monitoring, Node, Pgbouncer, Postgresql,
+    Preset, Site, Ssh, Sudo, Timings, Tls, Vip,
 };
 use crate::message::phrase;
 
@@ -193,6 +193,12 @@ keys!(Vip {
         "(the interface that has a route to the VIP)",
         "ens192",
         "The network interface to which the VIP is assigned, on every node with the role `keepalived`.",
+    ),
+    follows: optional(
+        choice!(Follows),
+        "proxy",
+        "leader",
+        "`proxy`: any node with a working HAProxy holds the VIP. `leader`: the leader holds it, and the clients in `postgresql.direct_from` connect to PostgreSQL's own port on it. A change restarts PostgreSQL. See [direct connections](../guides/topology.md#direct-connections).",
     ),
 });
 

@@ -87,6 +87,12 @@ keys!(Postgresql {
         "icu",
         "The library that provides the locale. `icu` needs PostgreSQL 15 or later, and takes a language tag such as `ja-JP` as the locale. It cannot be changed later.",
     ),
+    direct_from: optional(
+        Kind::List(&Kind::Text(Word::Network)),
+        "[]",
+        "[10.1.0.0/16]",
+        "The addresses and networks whose clients connect to PostgreSQL without a proxy. quorate opens the firewall and pg_hba.conf for them. It needs `vip.follows: leader` or `patroni.watchdog: required`. See [direct connections](../guides/topology.md#direct-connections)."
+    ),
     roles: optional(
         Kind::List(&Kind::Short("name", Role::KEYS)),
         "[]",

@@ -36,6 +36,10 @@ pub(super) fn check(review: &mut Review<'_>) {
             );
         }
     }
+    if review.cluster.leader_vip().is_some() {
+        let hint = msg!("Delete `vip.follows` from the inventory, and set it again after the adoption.");
+        review.refuse(PROXY, CLUSTER, msg!("an adoption cannot make the VIP follow the leader"), hint);
+    }
     let name_them = || {
         msg!(
             "If HAProxy or keepalived runs on other hosts, name those as further hosts of `quorate adopt inspect`, or add them to `nodes`."

@@ -35,6 +35,12 @@ pub(super) fn describe(
     let mut others =
         if plan.actions.iter().any(loads) || plan.detour().is_some() { new_ports(edits) } else { Vec::new() };
     others.extend(kept_sessions(situation, edits));
+    others.extend(situation.cluster.leader_vip().and(edits.get("vip.follows")).map(|_| {
+        msg!(
+            "from now on, every change of leader terminates all sessions through the VIP; the clients of HAProxy and PgBouncer avoid that by connecting to {hosts}",
+            hosts = situation.cluster.entry_hosts().join(", ")
+        )
+    }));
     others.extend(plan.bootstrap.is_none().then(|| of_routes(situation.cluster, edits)).into_iter().flatten());
     others.extend(of_objects);
     if !plan.new_passwords.is_empty() && plan.bootstrap.is_none() {
@@ -90,14 +96,15 @@ fn interrupts(action: &Action) -> bool {
 
 /// Describes the actions that terminate sessions or stop writes, the most disruptive first.
 fn interruptions(situation: PlanInputs<'_>, plan: &Plan) -> Vec<Message> {
-    let haproxy = &situation.cluster.haproxy;
+    let direct = situation.cluster.has_direct_clients().then_some(situation.cluster.postgresql.port);
+    let leader_ports = std::iter::once(situation.cluster.haproxy.primary_port).chain(direct);
     let mut by_effect: BTreeMap<(Impact, Message), Vec<Message>> = BTreeMap::new();
     for action in plan.actions.iter().filter(|action| interrupts(action)) {
         let (effect, node) = match (action.verb(), action.impact) {
             (Verb::RestartDatabase, Impact::RestartLeader) | (Verb::Switchover, _) => (
                 msg!(
                     "writes stop for a few seconds; all sessions on the leader (port {port}) are terminated and must reconnect",
-                    port = haproxy.primary_port
+                    port = Message::list(leader_ports.clone().map(Message::verbatim))
                 ),
                 None,
             ),

@@ -223,7 +223,7 @@ fn no_replica(
 
 /// Refuses to remove the last nodes through which clients connect.
 fn no_proxy(cluster: &Cluster, nodes: &BTreeSet<NodeName>) -> Option<Finding> {
-    let role = if cluster.vip().is_some() { NodeRole::VipCandidate } else { NodeRole::Proxy };
+    let role = cluster.entry_role();
     cluster.with_role(role).all(|node| nodes.contains(&node.name)).then(|| {
         let role = role.as_str();
         let text = msg!("no node with the role `{role}` would remain, so clients could not connect");
@@ -353,7 +353,12 @@ pub fn runtime_refusals(state: &ClusterState, to: &NodeName) -> Vec<Finding> {
     });
     let replay = state.replay_obstacles(to).next();
     let replay = replay.map(|paused| Finding::down("change.lag", to, paused.text.clone()).remedy(paused.remedy()));
-    route.into_iter().chain(replay).collect()
+    // A run that introduces the VIP starts keepalived only after its switchover.
+    let vip = (state.vip_holder.is_some() && state.cannot_take_vip.contains(to)).then(|| {
+        Finding::down("change.route", to, msg!("{to} could not take the VIP, because its keepalived is not running"))
+            .remedy(msg!("Run `systemctl restart keepalived` on {to}."))
+    });
+    route.into_iter().chain(replay).chain(vip).collect()
 }
 
 /// Returns why a replica would not work as the leader, however far it has caught up.

@@ -1,7 +1,7 @@
 //! Checks that no other program listens on a port that the cluster needs.
 
 use crate::cluster::{ComponentName, Endpoint, Node, ServicePort};
-use crate::component::{Activation, File, demote};
+use crate::component::{Activation, File, demote, patroni};
 use crate::health::{Finding, Listener, Survey};
 use crate::message::{Message, msg};
 use crate::plan::{Preflight, need, shape};
@@ -36,7 +36,7 @@ impl Preflight<'_> {
             .filter_map(|ServicePort { endpoint, number: port, component, .. }| {
                 let listener = survey.listeners.iter().find(|listener| listener.port == port && !unclear(listener))?;
                 if ours(component) && !self.comes_to(node, component, port) {
-                    return None;
+                    return self.blocks_wildcard(survey, port).filter(|_| endpoint == Some(Endpoint::Postgresql));
                 }
                 let component =
                     if endpoint == Some(Endpoint::Postgresql) { ComponentName::Postgresql } else { component }.title();
@@ -60,6 +60,14 @@ impl Preflight<'_> {
             msg!("all required ports are free or used by this cluster")
         };
         Finding::ok(ID, &node.name, text)
+    }
+
+    /// Reports a second listener on PostgreSQL's port, if the plan makes PostgreSQL listen on all addresses.
+    fn blocks_wildcard(&self, survey: &Survey, port: u16) -> Option<Message> {
+        let widens = self.plan?.actions.iter().any(|action| action.rules.contains(&patroni::LISTENS_EVERYWHERE));
+        (widens && survey.listeners.iter().filter(|listener| listener.port == port).count() > 1).then(|| {
+            msg!("PostgreSQL needs port {port} on all addresses, but that port is also in use on another address")
+        })
     }
 
     /// Reports the node's own PostgreSQL, if it has answered. The caller knows that its Patroni is stopped.

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use super::names;
 use crate::cluster::{Node, NodeName, NodeRole};
+use crate::component::keepalived;
 use crate::health::{ClusterState, Finding};
 use crate::message::{Message, msg};
 use crate::plan::{HostView, Preflight, shape};
@@ -16,7 +17,9 @@ impl Preflight<'_> {
     pub(super) fn shape(&self) -> Vec<Finding> {
         let Some(state) = self.cluster_state else { return Vec::new() };
         let mut findings = self.dropped_members(state);
-        findings.extend(self.replaced_candidates().or_else(|| self.no_remaining_proxy()));
+        findings.extend(
+            self.leader_without_vip(state).or_else(|| self.replaced_candidates()).or_else(|| self.no_remaining_proxy()),
+        );
         findings.extend(self.unreachable_peers(state));
         findings.extend(self.dropped_peers(state));
         findings.extend(self.replaced_databases());
@@ -77,6 +80,25 @@ impl Preflight<'_> {
         dropped.filter_map(|(node, role)| finding(node, role)).collect()
     }
 
+    /// Refuses a run in which a VIP that follows the leader could be left without a holder.
+    fn leader_without_vip(&self, state: &ClusterState) -> Option<Finding> {
+        self.cluster.leader_vip()?;
+        if let Some(leader) = state.leader.as_ref().filter(|name| !self.cluster.has_role(name, NodeRole::VipCandidate))
+        {
+            let text = msg!("the leader {leader} could not hold the VIP without the role `keepalived`");
+            let hint = msg!("Run `quorate switchover` with the previous inventory, and then make the change again.");
+            return Some(Finding::down(ID, leader, text).remedy(hint));
+        }
+        let mut files = self.hosts.values().filter_map(|host| host.live.get(keepalived::CONFIGURATION));
+        let new = self.nodes_where(|node, host| shape::gains(node, host, NodeRole::VipCandidate));
+        (!new.is_empty() && files.any(|text| !text.contains(keepalived::LEADER_SCRIPT))).then(|| {
+            let text = msg!("cannot add keepalived to {new} and let the VIP follow the leader in one run", new = names(new));
+            Finding::down(ID, "cluster", text).remedy(msg!(
+                "Add the role without `vip.follows` and `postgresql.direct_from`, and run `quorate apply`. Then set these keys, and run it again."
+            ))
+        })
+    }
+
     /// Refuses to add and retire VIP candidates in one run. The old and the new ones would not be each other's peers.
     fn replaced_candidates(&self) -> Option<Finding> {
         let old = self.losing(NodeRole::VipCandidate);
@@ -93,7 +115,7 @@ impl Preflight<'_> {
 
     /// Refuses to retire proxies unless another one is already running, because they stop before other services start.
     fn no_remaining_proxy(&self) -> Option<Finding> {
-        let role = if self.cluster.vip().is_some() { NodeRole::VipCandidate } else { NodeRole::Proxy };
+        let role = self.cluster.entry_role();
         let old: BTreeSet<&NodeName> =
             self.losing(NodeRole::Proxy).into_iter().chain(self.losing(NodeRole::VipCandidate)).collect();
         if old.is_empty() || self.is_served(role) {

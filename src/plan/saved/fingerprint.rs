@@ -195,6 +195,7 @@ fn members(state: &ClusterState) -> Value {
         settings: _,
         vip_holder: _,
         // These change in normal operation. Their effect on a plan is covered by its actions and by `changes`.
+        cannot_take_vip: _,
         streaming: _,
         synchronous: _,
         lag: _,

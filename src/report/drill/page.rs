@@ -259,6 +259,7 @@ impl Page<'_> {
             (msg!("Acknowledged rows"), Some(Message::verbatim(measurement.acknowledged_rows))),
             (msg!("Time until the fault was undone"), result.undone_ms.map(text::rough_seconds)),
             (msg!("Pooled client"), measurement.pooled.as_ref().map(text::pooled)),
+            (msg!("Direct client"), measurement.direct.as_ref().map(text::direct)),
             (msg!("Time until redundancy"), Some(text::redundancy(result))),
         ];
         self.definitions(facts.into_iter().filter_map(|(term, value)| Some((term, value?))));

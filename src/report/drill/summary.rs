@@ -103,7 +103,10 @@ fn details(result: &DrillResult, style: Style) -> Message {
         Message::verbatim(figure.replace(' ', &NO_BREAK.to_string()))
     });
     let pooled = result.measurement.pooled.as_ref().map(text::pooled);
-    Message::clauses([msg!("target {node}", node = result.node), Message::list(parts)].into_iter().chain(pooled))
+    let direct = result.measurement.direct.as_ref().map(text::direct);
+    Message::clauses(
+        [msg!("target {node}", node = result.node), Message::list(parts)].into_iter().chain(pooled).chain(direct),
+    )
 }
 
 /// Wraps a message, and colors each of its lines.

@@ -71,13 +71,18 @@ pub(super) fn read_outage(result: &DrillResult) -> Message {
 }
 
 /// Describes what the client of PgBouncer noticed.
-pub(super) fn pooled(pooled: &crate::health::drill::PooledMeasurement) -> Message {
+pub(super) fn pooled(pooled: &crate::health::drill::WriterMeasurement) -> Message {
     plural!(
         pooled.errors,
         "through PgBouncer: {count} error, longest wait {wait}",
         "through PgBouncer: {count} errors, longest wait {wait}",
         wait = seconds(pooled.write_outage_ms)
     )
+}
+
+/// Describes what the client without a proxy noticed.
+pub(super) fn direct(direct: &crate::health::drill::WriterMeasurement) -> Message {
+    msg!("without a proxy: write outage {outage}", outage = seconds(direct.write_outage_ms))
 }
 
 pub(super) fn redundancy(result: &DrillResult) -> Message {

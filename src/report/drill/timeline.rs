@@ -192,6 +192,9 @@ fn lanes(report: &DrillReport, result: &DrillResult) -> Vec<Lane> {
     if let Some(pooled) = &measurement.pooled {
         lanes.push(Lane { label: msg!("Pooled"), bars: requests(&pooled.writes, timeline.span) });
     }
+    if let Some(direct) = &measurement.direct {
+        lanes.push(Lane { label: msg!("Direct"), bars: requests(&direct.writes, timeline.span) });
+    }
     if measurement.read_outage_ms.is_some() {
         lanes.push(Lane { label: msg!("Reads"), bars: requests(&timeline.reads, timeline.span) });
     }

@@ -118,7 +118,8 @@ async fn move_leaders(run: &Run<'_>, host: &Host, request: &RebootRequest) -> Re
     if now.cluster_state.voters.leader.as_ref() == Some(node) {
         membership::transfer_leadership(run, node).await?;
     }
-    if now.cluster_state.vip_holder.as_ref() != Some(node) || run.context.cluster.vip_candidates().count() < 2 {
+    let can_move_vip = run.context.cluster.proxy_vip().is_some() && run.context.cluster.vip_candidates().count() > 1;
+    if now.cluster_state.vip_holder.as_ref() != Some(node) || !can_move_vip {
         return Ok(());
     }
     let control = |action| service::control(NodeRole::VipCandidate.component(), action);

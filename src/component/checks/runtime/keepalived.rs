@@ -3,7 +3,7 @@
 use super::{ABSENT, command, difference, runtime};
 use crate::cluster::{Cluster, ComponentName, NodeName};
 use crate::component::haproxy::STOP_FILE;
-use crate::component::keepalived::SCRIPT_USER;
+use crate::component::keepalived::{LEADER_SCRIPT, SCRIPT_USER};
 use crate::health::{Answers, Prevented, Probe, RuntimeDifference, RuntimeRepair, Vrrp};
 use crate::message::{Message, msg};
 
@@ -16,7 +16,24 @@ pub(in crate::component) fn differences(cluster: &Cluster, answers: &Answers<'_>
 fn of_node(cluster: &Cluster, node: &NodeName, answers: &Answers<'_>) -> Vec<RuntimeDifference> {
     let Some(probe) = answers.get(node) else { return Vec::new() };
     let (Some(state), Some(vip)) = (vrrp(probe), cluster.vip()) else { return Vec::new() };
-    let mut found = Vec::from_iter(fault(node, probe, state));
+    // If the VIP follows the leader, the failing check is the normal state of a replica.
+    let is_expected = cluster.leader_vip().is_some() && state.script_fails;
+    let mut found = Vec::from_iter(fault(node, probe, state).filter(|_| !is_expected));
+    if let Some(error) = state.leader_check_error.as_ref().filter(|_| probe.patroni.ok().is_some()) {
+        let text = msg!("keepalived on {node} cannot query Patroni, so the node could not hold the VIP: {error}");
+        let hint = msg!(
+            "Run `sudo -u {user} {script} test` on {node} to see the whole error.",
+            user = SCRIPT_USER,
+            script = LEADER_SCRIPT
+        );
+        let broken = of_keepalived(
+            node,
+            [&format!("script {LEADER_SCRIPT}"), "failing", "working"],
+            text,
+            RuntimeRepair::Manual(hint),
+        );
+        found.push(RuntimeDifference { prevents: Some(Prevented::RoutingTo(node.to_string())), ..broken });
+    }
     if state.has_vip && state.state != MASTER {
         let vip = vip.address.to_string();
         let mut others = answers.values().filter_map(|probe| vrrp(probe));

@@ -10,15 +10,16 @@ use crate::message::{Message, ToMessage, msg};
 
 /// Reports an error or a warning for each rule that cannot do what it says. `spans` has the place of each rule.
 pub(super) fn check(context: &mut Context<'_>, spans: &[Span]) {
-    if !context.known(&["postgresql.hba", "nodes", "tls", CLIENT_ALLOWLIST, "firewall"]) {
+    if !context.known(&["postgresql.hba", "nodes", "tls", CLIENT_ALLOWLIST, "firewall", "postgresql.direct_from"]) {
         return;
     }
     let cluster = context.cluster;
     let entry = entry_name(cluster);
     let describe = |(index, problem): (usize, Problem)| {
         let (rule, span) = (cluster.postgresql.hba.get(index)?, *spans.get(index)?);
-        let mut diagnostic =
-            unused(cluster, rule, span, &problem).or_else(|| by_address(cluster, rule, span, &problem))?;
+        let mut diagnostic = unused(cluster, rule, span, &problem)
+            .or_else(|| skips_direct_clients(span, &problem))
+            .or_else(|| by_address(cluster, rule, span, &problem))?;
         if let Some(other) = problem.other.as_ref().and_then(|(_, index)| spans.get((*index)?)) {
             let label = match problem.fault {
                 Fault::Shadowed => msg!("this rule matches first"),
@@ -34,7 +35,7 @@ pub(super) fn check(context: &mut Context<'_>, spans: &[Span]) {
 
 /// Returns what clients connect to, as messages name it.
 fn entry_name(cluster: &Cluster) -> Message {
-    if cluster.vip().is_some() { msg!("the VIP") } else { Message::verbatim(NodeRole::Proxy.component().title()) }
+    if cluster.proxy_vip().is_some() { msg!("the VIP") } else { Message::verbatim(NodeRole::Proxy.component().title()) }
 }
 
 /// Describes a rule that matches no connection.
@@ -73,6 +74,17 @@ fn unused(cluster: &Cluster, rule: &HbaRule, span: Span, problem: &Problem) -> O
         _ => return None,
     };
     Some(Diagnostic::new(Code::HBA_UNUSED, span, msg!("this pg_hba.conf rule never matches")).why(why).help(help))
+}
+
+/// Describes a restriction that direct clients would bypass.
+fn skips_direct_clients(span: Span, problem: &Problem) -> Option<Diagnostic> {
+    (problem.fault == Fault::SkipsDirectClients).then(|| {
+        Diagnostic::new(Code::DIRECT, span, msg!("this rule does not apply to the clients in `postgresql.direct_from`"))
+            .why(msg!("These clients have their own addresses, so the default rule accepts them with a password."))
+            .help(msg!(
+                "Write `all` as the rule's address, or add a rule for each network in `postgresql.direct_from`."
+            ))
+    })
 }
 
 /// Describes a rule whose address has another meaning for clients of HAProxy.
@@ -139,7 +151,7 @@ fn by_address(cluster: &Cluster, rule: &HbaRule, span: Span, problem: &Problem) 
             msg!("this rule accepts clients of {entry} from every address, because its network contains the nodes"),
             restrict,
         ),
-        (Fault::DependsOnNode, _) if cluster.vip().is_none() => (
+        (Fault::DependsOnNode, _) if cluster.proxy_vip().is_none() => (
             Code::HBA_CLIENT_ADDRESS,
             msg!(
                 "this rule matches only some proxies, so its effect on clients depends on which proxy they connect to"
