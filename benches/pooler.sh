@@ -1,5 +1,6 @@
 #!/bin/sh
 # Compares pgbench directly, through HAProxy and through PgBouncer, and measures the longest wait of a pooled client in a switchover.
+# It then lets the VIP follow the leader, and compares that path with the other ones.
 #
 #   benches/pooler.sh
 #
@@ -82,3 +83,27 @@ for _ in $(seq "$switchovers"); do
 done
 echo "longest wait in each of $switchovers switchovers: minimum, median, maximum (target: below 2000 ms)"
 summary wait "$folder/waits"
+
+sed -i -e "s/^vip:.*/vip: {address: $vip, follows: leader}/" -e 's/^postgresql:$/&\n  direct_from: [192.168.13.1]/' "$changed"
+milliseconds "$quorate" apply -i "$changed" --yes --max-impact switchover >/dev/null
+leader=$(nsenter "$namespace" psql -XAt -h "$vip" -p 5000 -c 'SELECT host(inet_server_addr())')
+for _ in $(seq "$runs"); do
+    rate node "$leader" 5432 -M prepared
+    rate vip "$vip" 5432 -M prepared
+    rate proxy "$vip" 5000 -M prepared
+done
+awk -v node="$(median "$folder/node")" -v vip="$(median "$folder/vip")" -v proxy="$(median "$folder/proxy")" 'BEGIN {
+    printf "a VIP on the leader: %d transactions per second, %.2f times those on the node (target: 0.95), ", vip, vip / node
+    printf "%.2f times those through HAProxy (target: 1.5)\n", vip / proxy
+}'
+# A drill measures both clients in the same switchover.
+for _ in 1 2 3 4 5; do
+    milliseconds "$quorate" drill run switchover -i "$changed" --yes --json >/dev/null
+    python3 -c '
+import json, sys
+records = (json.loads(line) for line in sys.stdin if line.startswith("{"))
+drill = next(record for record in records if "direct" in record)
+print(round(100 * drill["direct"]["write_outage_ms"] / drill["write_outage_ms"]))' <"$log" >>"$folder/ratios"
+done
+echo "write outage of a switchover on that VIP, in percent of that through HAProxy: minimum, median, maximum (target: at most 130)"
+summary percent "$folder/ratios"

@@ -11,6 +11,7 @@ pub(crate) mod canaries;
 pub(crate) mod client_rules;
 pub(crate) mod company;
 pub(crate) mod cuts;
+pub(crate) mod direct;
 pub(crate) mod drills;
 pub(crate) mod drivers;
 pub(crate) mod encryption;

@@ -1,7 +1,7 @@
 //! The connection pools of ordinary applications through everything that moves the leader: none hangs, and all are back when the cluster is.
 //!
 //! The programs are in `tests/lab/drivers`, in the languages of their drivers, and `build.sh` there builds them. Each is started with the word
-//! `defaults`, or `advised` for the settings of `docs/guides/connect-clients.md`; it reads one line, the connection string without parameters, and ends with its
+//! `defaults`, or `advised` for the settings of `docs/guides/connect-clients.md`; it reads one line, the connection string, and ends with its
 //! input. It keeps a pool of 20 connections, with which 20 workers write a row every half second, or try again after 50 ms. Each try is a line:
 //! `MS WORKER ok` or `MS WORKER failed REASON`, MS by a clock that is never set.
 
@@ -12,10 +12,10 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::stage::{Stage, VIP};
+use super::stage::Stage;
 use super::table::APPLY;
 use crate::harness::{Run, until};
-use crate::safety::{Client, Mark};
+use crate::safety::{Client, Mark, Target};
 
 /// A pool, and how it is started in the folder where it was built.
 type Pool = (&'static str, &'static str);
@@ -45,17 +45,16 @@ struct Applications {
 
 impl Applications {
     /// Starts some, with the drivers' own defaults or with what `docs/guides/connect-clients.md` advises.
-    fn start(stage: &Stage, pools: &[Pool], settings: &'static str) -> Self {
+    fn start(stage: &Stage, pools: &[Pool], settings: &'static str, target: &Target) -> Self {
         let built = built();
         let password = stage.secret_of("role_lab").bytes().fold(String::new(), |mut text, byte| {
             let _ = write!(text, "%{byte:02X}");
             text
         });
-        let address = format!("postgresql://lab:{password}@{VIP}:5000/lab");
         let start = |&(name, words): &Pool| {
             let words: Vec<&str> = words.split(' ').chain([settings]).collect();
             let command = stage.outside(&built, &words);
-            (name, Client::of(command, &address))
+            (name, Client::of(command, &format!("postgresql://lab:{password}@{}", location(name, target))))
         };
         let pools = pools.iter().map(start).collect();
         Self { settings, pools, writer: stage.writer() }
@@ -107,6 +106,27 @@ impl Applications {
     }
 }
 
+/// Returns the part of a pool's URI after the login. With several hosts, the driver must find the primary.
+fn location(pool: &str, Target { hosts, port }: &Target) -> String {
+    let hosts: Vec<String> = hosts.iter().map(|host| format!("{host}:{port}")).collect();
+    match (hosts.as_slice(), pool) {
+        ([host], _) => format!("{host}/lab"),
+        (_, "HikariCP") => format!("{}/lab?targetServerType=primary", hosts.join(",")),
+        (_, "SQLAlchemy") => format!("/lab?host={}&target_session_attrs=read-write", hosts.join("&host=")),
+        _ => format!("{}/lab?target_session_attrs=read-write", hosts.join(",")),
+    }
+}
+
+/// Switches over under pools that connect without a proxy. node-postgres takes only one host.
+pub(crate) fn reconnect_directly(stage: &Stage, target: &Target) {
+    let pools: Vec<Pool> =
+        POOLS.into_iter().filter(|(name, _)| target.hosts.len() == 1 || *name != "node-postgres").collect();
+    for pools in pools.chunks(3) {
+        let applications = Applications::start(stage, pools, "defaults", target);
+        applications.during("a switchover", |_, _| drop(stage.run(&["switchover", "--yes"]).exits(0)));
+    }
+}
+
 /// The longest time that a worker wanted to write a row and could not.
 fn longest_wait(pool: &Client, from: Mark) -> u64 {
     let gaps = pool
@@ -128,12 +148,12 @@ pub(crate) fn run(stage: &mut Stage) {
     let settings = ["advised", "defaults"];
     let turns = settings.iter().flat_map(|settings| POOLS.chunks(TOGETHER).map(move |pools| (settings, pools)));
     for ((settings, pools), size) in turns.zip(2048..) {
-        let applications = Applications::start(stage, pools, settings);
+        let applications = Applications::start(stage, pools, settings, &Target::vip(5000));
         applications.move_the_leader(stage, size);
     }
     // The VIP moves before they start: what a driver asked when it moves, it waits for without end by its defaults, as `docs/guides/connect-clients.md` says.
     let leader = stage.leader_without_vip();
-    let applications = Applications::start(stage, &POOLS, "defaults");
+    let applications = Applications::start(stage, &POOLS, "defaults", &Target::vip(5000));
     applications.during("a stopped host", |writer, begin| {
         stage.root(leader, "systemctl --no-block poweroff");
         outage(writer, begin);

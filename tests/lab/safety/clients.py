@@ -83,7 +83,9 @@ class Session:
 
 
 def write(_worker):
-    session, keeps_session = Session(**DETECT_LOST_PEER), MODE == "write"
+    is_list_of_servers = len(SETTINGS["hosts"]) > 1 and SETTINGS["login"]["port"] == 5432
+    finds_primary = {"target_session_attrs": "read-write", "connect_timeout": 2} if is_list_of_servers else {}
+    session, keeps_session = Session(**DETECT_LOST_PEER, **finds_primary), MODE == "write"
     for _ in every(SETTINGS["write_interval_ms"] / 1000 if keeps_session else 1):
         # The ids increase. They are odd with a kept session, and even without.
         row = time.time_ns() // 1000 * 2 + keeps_session

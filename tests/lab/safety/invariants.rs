@@ -57,8 +57,8 @@ pub(super) fn concurrent_leaders(commits: &[Commit], overlap: Duration) -> Optio
     by_time.retain(|commit| seen.insert((&commit.server, commit.timeline)));
     by_time.into_iter().find_map(|first| {
         let is_stale = |second: &&Commit| {
-            second.server != first.server
-                && second.timeline <= first.timeline
+            // Through a VIP that follows the leader, all servers have the same address.
+            (second.timeline < first.timeline || (second.timeline == first.timeline && second.server != first.server))
                 && Duration::from_millis(second.sent_ms) > Duration::from_millis(first.acknowledged_ms) + overlap
         };
         Some([first, commits.iter().find(is_stale)?])

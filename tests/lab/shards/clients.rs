@@ -3,11 +3,37 @@
 use crate::base::Base;
 use crate::change::scenario::parts;
 use crate::change::stage::Stage;
-use crate::change::{drivers, events, pools, reloads, second_faults, sessions, vanished};
+use crate::change::{direct, drivers, events, pools, reloads, second_faults, sessions, vanished};
 
 #[test]
 fn pools_of_drivers() {
     Stage::copy("drivers").play(parts![drivers::run]);
+}
+
+#[test]
+fn vip_on_the_leader() {
+    Stage::copy("leader-vip").play(parts![
+        direct::follow_the_leader,
+        direct::switchovers,
+        direct::frozen_patroni,
+        direct::restarts,
+        direct::maintenance_and_lost_etcd,
+        direct::isolated_leader,
+        direct::broken_keepalived,
+        direct::busy_leader,
+        direct::without_tls
+    ]);
+}
+
+#[test]
+fn forms_of_direct_connections() {
+    Stage::copy("direct-forms").play(parts![
+        direct::follow_the_leader,
+        direct::drivers_on_the_vip,
+        direct::list_of_hosts,
+        direct::drivers_with_a_list,
+        direct::only_proxies_again
+    ]);
 }
 
 #[test]

@@ -29,8 +29,16 @@ impl Soak {
         if self.operations.suspends_failover() || self.viable_nodes().is_empty() {
             return self.note("    no leader is possible");
         }
-        let pooled = self.cluster.settings.contains_key("pgbouncer").then_some(6432);
-        for port in [5000].into_iter().chain(pooled) {
+        let is_direct = self.cluster.shape == Shape::LeaderVip;
+        if is_direct
+            && hosts::names(&self.stage)
+                .iter()
+                .any(|host| !self.faults.spares(host, Daemon::Keepalived) && self.faults.spares(host, Daemon::Patroni))
+        {
+            return self.note("    the leader may lack keepalived");
+        }
+        let pooled = (self.cluster.settings.contains_key("pgbouncer") && !is_direct).then_some(6432);
+        for port in [self.stage.safety().entry().port].into_iter().chain(pooled) {
             // An attempt that began after the limit decides.
             let mut is_late = false;
             while !self.can_write(port) {

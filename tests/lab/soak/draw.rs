@@ -14,6 +14,9 @@ pub(super) fn sequence(seed: u64, actions: usize) -> Sequence {
     if seed.is_multiple_of(2) {
         cluster.settings.insert("pgbouncer".to_owned(), json!("on"));
     }
+    if cluster.shape == Shape::Three && seed % 3 == 2 {
+        cluster.shape = Shape::LeaderVip;
+    }
     if cluster.shape == Shape::Five && seed.is_multiple_of(3) {
         cluster.settings.insert("nodes.3.tags.replicatefrom".to_owned(), json!("db03"));
         cluster.settings.insert("nodes.4.delay".to_owned(), json!("30s"));

@@ -14,7 +14,7 @@ use crate::change::stage::Stage;
 use crate::change::table::APPLY;
 use crate::change::workload::Subscriber;
 use crate::harness::{Lab, Run};
-use crate::safety::{PASSWORD, ROLE, Target};
+use crate::safety::{PASSWORD, ROLE, Target, VIP};
 
 /// The mount points of a host's two small disks.
 pub(super) const DATA_DISK: &str = "/var/lib/postgresql";
@@ -75,6 +75,11 @@ fn assign_roles(stage: &mut Stage, shape: Shape) -> Target {
             let roles = if index < 3 { ["etcd", "postgresql"] } else { ["haproxy", "keepalived"] };
             stage.set(&format!("nodes.{index}.roles"), json!(roles));
         }),
+        Shape::LeaderVip => {
+            stage.set("vip", json!({"address": VIP, "follows": "leader"}));
+            stage.set("postgresql.direct_from", json!(["192.168.13.1"]));
+            return Target::vip(5432);
+        }
         Shape::NoVip => {
             stage.set("vip", json!("none"));
             let address = |node: &Value| node["address"].as_str().expect("an address").to_owned();

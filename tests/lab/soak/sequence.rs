@@ -38,6 +38,8 @@ pub(super) enum Shape {
     Proxies,
     /// Three identical nodes without keepalived.
     NoVip,
+    /// Three identical nodes with a VIP that follows the leader. The writers use no proxy.
+    LeaderVip,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

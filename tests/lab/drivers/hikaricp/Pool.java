@@ -13,9 +13,10 @@ public class Pool {
     public static void main(String[] arguments) throws Exception {
         var input = new BufferedReader(new InputStreamReader(System.in));
         var address = URI.create(input.readLine());
-        var login = address.getUserInfo().split(":", 2);
+        var login = address.getAuthority().replaceFirst("@[^@]*$", "").split(":", 2);
+        var query = address.getQuery() == null ? "" : "?" + address.getQuery();
         var config = new HikariConfig();
-        config.setJdbcUrl("jdbc:postgresql://" + address.getAuthority().replaceFirst(".*@", "") + address.getPath());
+        config.setJdbcUrl("jdbc:postgresql://" + address.getAuthority().replaceFirst(".*@", "") + address.getPath() + query);
         config.setUsername(login[0]);
         config.setPassword(login[1]);
         config.setMaximumPoolSize(WORKERS);

@@ -28,7 +28,8 @@ func main() {
 		once(strings.TrimSpace(line), os.Args[2])
 		return
 	}
-	url := fmt.Sprintf("%s?pool_max_conns=%d", strings.TrimSpace(line), workers)
+	address, query, _ := strings.Cut(strings.TrimSpace(line), "?")
+	url := strings.TrimSuffix(fmt.Sprintf("%s?pool_max_conns=%d&%s", address, workers, query), "&")
 	if os.Args[1] == "advised" {
 		url += "&connect_timeout=5&pool_max_conn_lifetime=30m"
 	}
