@@ -1,6 +1,6 @@
 //! Pooled clients during faults, and the clients that prevent a pause.
 
-use std::io::Write as _;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, Stdio};
 use std::time::Instant;
 
@@ -14,10 +14,11 @@ use crate::harness::until;
 fn session(stage: &Stage, role: &str, statement: &str) -> Child {
     let password = stage.secret_of(&format!("role_{role}"));
     let mut command = outside(stage, role, password, &["psql", "-Xw", "-v", "ON_ERROR_STOP=1", "-p", "6432", role]);
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("psql");
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("psql");
     writeln!(child.stdin.as_ref().expect("a pipe"), "{statement}").expect("psql reads");
-    let active = format!("SELECT 1 FROM pg_stat_activity WHERE usename = '{role}' AND query LIKE '%held%'");
-    until("the session", || stage.sql(stage.leader(), &active).filter(|rows| !rows.is_empty()));
+    // The pool's reset replaces the statement in pg_stat_activity, so only the client shows that it has run.
+    let mut output = BufReader::new(child.stdout.as_mut().expect("a pipe")).lines().map_while(Result::ok);
+    assert!(output.any(|line| line.contains("held")), "psql has ended");
     assert!(child.try_wait().expect("a child").is_none());
     child
 }
@@ -111,7 +112,10 @@ pub(super) fn failover(stage: &mut Stage) {
     stage.wait_until_healthy();
     drivers.wait_for_all();
     let sessions = |node| {
-        stage.sql(node, "SELECT count(*) FROM pg_stat_activity WHERE usename = 'lab' AND query LIKE '%INTO pooled%'")
+        stage.sql(
+            node,
+            "SELECT count(*) FROM pg_stat_activity WHERE usename = 'lab' AND query ~ 'INTO pooled|unlock_all'",
+        )
     };
     assert_eq!(sessions(former).as_deref(), Some("0"));
     assert_ne!(sessions(leader).as_deref(), Some("0"));
