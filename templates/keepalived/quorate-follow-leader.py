@@ -17,7 +17,7 @@ ADDRESS = "{{ address }}"
 PATRONI_PORT = int("{{ patroni_port }}")
 POSTGRESQL_PORT = int("{{ postgresql_port }}")
 SCHEMES = "{{ schemes }}"
-CA_FILE = "{{ authority }}"
+CA_FILE = "{% if authority %}{{ authority }}{% endif %}"
 # A leader whose Patroni is silent gives up the VIP after this time, before another node can be promoted.
 SILENCE_SECONDS = int("{{ silence_seconds }}")
 # keepalived starts this script once per second.

@@ -61,3 +61,11 @@ fn no_restart_of_a_proxy_moves_the_vip() {
         "{keepalived:?}"
     );
 }
+
+#[test]
+fn the_check_of_the_leader_needs_no_ca_without_tls() {
+    let look = settled().wants(|look| look.cluster.tls = quorate::cluster::Tls::Off);
+    let mut files = look.desired.nodes[&name(LEADER)].files.iter();
+    let script = files.find(|file| file.path.ends_with("follow-leader.py")).map_or("", |file| file.content.expose());
+    assert!(script.contains("SCHEMES = \"http\"\nCA_FILE = \"\"\n"), "{script}");
+}

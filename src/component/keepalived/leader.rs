@@ -24,8 +24,8 @@ struct Script {
     postgresql_port: u16,
     /// The schemes of Patroni's REST API. It may have either one while TLS is being enabled or disabled.
     schemes: &'static str,
-    /// The CA that signed Patroni's certificate, or an empty string while that cannot be verified.
-    authority: &'static str,
+    /// The CA that signed Patroni's certificate, if that can be verified.
+    authority: Option<&'static str>,
     silence_seconds: u32,
 }
 
@@ -42,7 +42,7 @@ pub(super) fn check_script(node: &NodeInputs<'_>, templates: &Templates) -> Resu
             (false, true) => "https",
             (false, false) => "http",
         },
-        authority: if cluster.patroni_is_certified() { haproxy::AUTHORITY } else { "" },
+        authority: cluster.patroni_is_certified().then_some(haproxy::AUTHORITY),
         silence_seconds: silence_seconds(&cluster.timings),
     };
     let text = templates.render("keepalived/quorate-follow-leader.py", &script)?;
