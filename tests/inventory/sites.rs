@@ -112,3 +112,9 @@ fn a_hint_names_the_inventory_of_the_site_that_it_is_about() {
         }
     }
 }
+
+#[test]
+fn the_nodes_of_the_other_site_are_no_direct_clients() {
+    let keys = "firewall: {allow_from: [192.168.0.0/16]}\npostgresql: {hba: [host all batch samenet reject]}\n";
+    assert!(!warnings(keys, &(osaka() + keys)).contains("direct_from"));
+}

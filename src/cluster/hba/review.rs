@@ -174,9 +174,9 @@ impl<'a> Review<'a> {
             if admitted || direct {
                 self.reachable.extend(stated);
             }
-            if let Some(default) =
-                self.method(candidates.first_match(client, tls)).filter(|_| direct && stated.is_none())
-            {
+            // Without `direct_from`, a default rule can accept only a node of the other site.
+            let is_unstated = direct && stated.is_none() && self.cluster.has_direct_clients();
+            if let Some(default) = self.method(candidates.first_match(client, tls)).filter(|_| is_unstated) {
                 for &actual in proxied.iter().flatten() {
                     if self.method(Some(actual)).is_none_or(|method| ![default, "md5"].contains(&method)) {
                         self.report(actual, Fault::SkipsDirectClients, true, None);
