@@ -43,7 +43,7 @@ def request(scheme: str, seconds: float) -> bytes:
 
 def query(seconds: float) -> bytes:
     """Patroni has either scheme while TLS is being enabled or disabled."""
-    first, *others = SCHEMES.split()
+    first, *others = SCHEMES.split(",")
     try:
         return request(first, seconds)
     except ssl.SSLError:

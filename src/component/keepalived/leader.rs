@@ -22,7 +22,7 @@ struct Script {
     address: IpAddr,
     patroni_port: u16,
     postgresql_port: u16,
-    /// The schemes of Patroni's REST API. It may have either one while TLS is being enabled or disabled.
+    /// The schemes of Patroni's REST API, separated by commas. It may have either one while TLS is being enabled or disabled.
     schemes: &'static str,
     /// The CA that signed Patroni's certificate, if that can be verified.
     authority: Option<&'static str>,
@@ -38,7 +38,7 @@ pub(super) fn check_script(node: &NodeInputs<'_>, templates: &Templates) -> Resu
         patroni_port: cluster.patroni.port,
         postgresql_port: cluster.postgresql.port,
         schemes: match (cluster.transition.api_keeps_scheme, cluster.patroni_is_certified()) {
-            (true, _) => "https http",
+            (true, _) => "https,http",
             (false, true) => "https",
             (false, false) => "http",
         },
